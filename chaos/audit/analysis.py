@@ -13,6 +13,8 @@ from chaos.audit.series import SILENT, Experiment
 from loadgen.custom.ports import host_and_port
 from loadgen.custom.urls import routes_of
 from reports.audit.result import Untested
+from reports.checkers.journey import fates_in_words
+from reports.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
 from reports.phrases import shortened
 
 AMPLIFIED = 2.0
@@ -20,6 +22,8 @@ IDLE_RATE = 2.0
 """Packets a second that a link is taken to have at least, or any retry on an idle one would seem a storm."""
 LASTING = ("down", "recovery", "overload")
 """The kinds of finding that outlast the fault."""
+FATES_OF_KIND = {"loss": (LOST, NEVER_FINISHED), "duplicate": (DUPLICATED,), "late": (LATE,)}
+"""The kinds of finding that a journey can show."""
 
 
 class Suspect(NamedTuple):
@@ -69,7 +73,7 @@ def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:
     store = layout.store_of(experiment.service)
     if store is None or not store.cache:
         return False
-    return experiment.fault not in ("slow", "disk-full")  # under these, it still answers
+    return experiment.fault not in ("slow", "disk-full", "response-lost")  # under these, it still answers
 
 
 def services_to_blame(hit: str, down: Mapping[str, str]) -> list[str]:
@@ -104,6 +108,7 @@ class Analysis:
         self.untested: list[Untested] = []
         if not seen.trouble:
             self._judge_writes()
+            self._judge_journey()
             self._judge_aftermath()
             self._judge_waiting()
             self._judge_cache()
@@ -117,6 +122,8 @@ class Analysis:
             return ""
         if self.experiment.writes:
             return "" if self.seen.writes else "the acknowledged writes could not be checked"
+        if self.seen.journey is not None and self.seen.journey.result == "unknown":
+            return f"the journey's writes could not be checked: {self.seen.journey.why}"
         routes = self._routes.values()
         if routes and not any(route.during for route in routes):
             return "no request was sent during the fault"
@@ -135,6 +142,17 @@ class Analysis:
             self.excused.append(Excuse.CACHE.of(f"when {self.experiment.title}, {writes.summary}"))
         else:
             self.suspects.append(Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)))
+
+    def _judge_journey(self) -> None:
+        journey = self.seen.journey
+        if journey is None or journey.result != "failed":
+            return
+        for kind, fates in FATES_OF_KIND.items():
+            counts = {fate: journey.counts[fate] for fate in fates}
+            requests = sorted({finding["request"] for finding in journey.findings if finding["fate"] in fates})
+            if requests:
+                what = f"When {self.experiment.title}, {fates_in_words(counts)} ({shortened(requests)})."
+                self.suspects.append(Suspect(f"{kind}:{self.experiment.service or 'all'}", what, tuple(requests)))
 
     def _judge_aftermath(self) -> None:
         """Only the worst symptom is a suspect, because it explains the others."""

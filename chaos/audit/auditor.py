@@ -35,6 +35,7 @@ class Auditor:
         layout = self._layout = runner.layout
         result.routes = {route: round(1000 * usual_s, 1) for route, usual_s in layout.usual_s.items()}
         result.dependencies = sorted(layout.links)
+        result.journeys = list(layout.traffic.journeys)
         for tier, names in enumerate(tiers(layout)):
             result.services += [self._service_info(name, tier) for name in names]
 
@@ -173,6 +174,7 @@ class Auditor:
             run=seen.run,
             routes=analysis.cells,
             writes=seen.writes,
+            journey=_journey_counts(seen),
             recovery_s=analysis.recovery_s(),
             waited_s=round(seen.waited_s),
             retries=[*analysis.retries()],
@@ -255,6 +257,12 @@ class Auditor:
             connect(sandbox, name, store).sync_every_write()
         # A new connection, because some settings apply only to later sessions.
         return not connect(sandbox, name, store).persistence().unsafe
+
+
+def _journey_counts(seen: Observation) -> dict[str, int]:
+    if seen.journey is None or seen.journey.result == "unknown":
+        return {}
+    return {"acknowledged": seen.journey.looked_at, **seen.journey.counts}
 
 
 def _records(plays: Sequence[Analysis]) -> list[Record]:

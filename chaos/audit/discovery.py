@@ -15,6 +15,7 @@ from chaos.audit import gaps, sockets, stores
 from chaos.audit.copy.project import Project, replicas
 from chaos.audit.copy.sandbox import ISOLATED, START_S, Sandbox, address_of, each_container, root_of, trouble_of
 from chaos.audit.gaps import Gap
+from chaos.audit.journeys import Trials
 from chaos.audit.model import Layout, Link, Service, Store, Traffic, role_of
 from chaos.audit.store_discovery import StoreDiscovery
 from chaos.machines.docker import engine
@@ -45,7 +46,7 @@ def expected(project: Project, traffic: Traffic) -> Layout:
         for dependency in project.services[name].get("depends_on", ()):
             if dependency in services:
                 links[name, dependency] = 1.0
-    return Layout(services, traffic, links)
+    return Layout(services, traffic, links, write_links=set(links) if traffic.journeys else set())
 
 
 def _expected_store(image: str) -> Store | None:
@@ -64,6 +65,7 @@ class Discovery:
     def __init__(self, sandbox: Sandbox) -> None:
         self._sandbox = sandbox
         self.gaps: list[Gap] = []
+        self.trials: Trials | None = None
 
     def running(self) -> dict[str, list[Inspected]]:
         """The containers of each service whose first one runs."""
@@ -126,6 +128,8 @@ class Discovery:
 
     def await_routes(self, traffic: Traffic) -> dict[str, str]:
         """Wait until the URLs work; return the errors of those that do not."""
+        if traffic.journeys and not traffic.urls:
+            self.await_routes(Traffic(traffic.ports, (f"{traffic.host}/",)))
         deadline = time.monotonic() + PATIENCE_S
         while True:
             errors = self._request_routes(traffic)
@@ -135,15 +139,21 @@ class Discovery:
             self._sandbox.say("waiting for the routes to answer")
             time.sleep(POLL_S)
 
-    def _request_routes(self, traffic: Traffic) -> dict[str, str]:
+    def orders(self, traffic: Traffic) -> Orders:
+        """For requests to the copy from this process."""
         nodes = [Node(name, address_of(first), "", role_of(name)) for name, (first, *_) in self.running().items()]
-        orders = Orders(run="", nodes=nodes, ports=traffic.destinations())
-        results = engine.at_once(partial(urls.get, orders=orders), traffic.urls)
+        return Orders(run="", nodes=nodes, ports=traffic.destinations(), host=traffic.host)
+
+    def _request_routes(self, traffic: Traffic) -> dict[str, str]:
+        results = engine.at_once(partial(urls.get, orders=self.orders(traffic)), traffic.urls)
         return {url: error for url, error in zip(traffic.urls, results, strict=True) if error}
 
     def layout(self, wanted: Traffic) -> Layout:
         """The services that keep running, and the part of the wanted traffic that works."""
         traffic = self._traffic(wanted)
+        if traffic.journeys:
+            self.trials = Trials(self._sandbox, self.orders(traffic))
+            traffic = self.trials.proven(traffic, self.gaps)
         services = {name: self._service(name, containers) for name, containers in self.running().items()}
         for name in sorted(self._sandbox.project.services.keys() - services.keys()):
             self.gaps.append(gaps.of_exited(name, publishes=name in wanted.services()))
@@ -203,7 +213,9 @@ class Discovery:
                 raise InputError("the locustfile has nothing to request: no running service publishes a port")
             self.await_routes(replace(wanted, urls=tuple(hosts)))
             return replace(wanted, host=_absolute(wanted.host, hosts).rstrip("/"))
-        if wanted.urls:
+        if wanted.journeys:
+            wanted = replace(wanted, host=_absolute(wanted.host, hosts).rstrip("/"))
+        if wanted.urls or wanted.journeys:
             candidates = [_absolute(url, hosts) for url in wanted.urls]
         else:
             candidates = [f"{host}/" for host in hosts]

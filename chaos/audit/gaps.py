@@ -23,6 +23,8 @@ class Gap(NamedTuple):
     """Those that would test it; none if all would."""
     excuse: Excused | None = None
     """Why it needs no test."""
+    is_optional: bool = False
+    """Whether it is something that the audit has tried by itself, and that the user has not asked for."""
 
     def as_untested(self, only: Sequence[str]) -> Untested:
         """It keeps the audit from passing, unless it is excused or ``--only`` leaves out its experiments."""
@@ -30,6 +32,8 @@ class Gap(NamedTuple):
         label = "untested:" + re.sub(r"[\s,;#]+", "-", self.what)
         if self.excuse is not None:
             return Untested(label, self.why, excused=(self.excuse,))
+        if self.is_optional:
+            return Untested(label, self.why)
         if not only or not self.experiments:
             return Untested(label, self.why, blocks=True)
         wanted = any(experiment.matches(pattern) for experiment in self.experiments for pattern in only)

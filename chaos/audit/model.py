@@ -50,9 +50,14 @@ class Traffic:
     urls: tuple[str, ...] = ()
     locustfile: str = ""
     host: str = ""
+    """Of the locustfile or the journeys."""
+    journeys: Mapping[str, str] = field(default_factory=dict)
+    """Their texts by file name."""
+    generated: frozenset[str] = frozenset()
+    """Those of the journeys that are left out if they do not prove themselves."""
 
     def __bool__(self) -> bool:
-        return bool(self.urls or self.locustfile)
+        return bool(self.urls or self.locustfile or self.journeys)
 
     def destinations(self) -> dict[int, str]:
         """``ports`` as a target file has them."""
@@ -69,6 +74,8 @@ class Layout:
     traffic: Traffic
     links: dict[Link, float] = field(default_factory=dict)
     """Packets with requests per second, without a fault."""
+    write_links: set[Link] = field(default_factory=set)
+    """The links that a journey's write uses."""
     usual_s: dict[str, float] = field(default_factory=dict)
     """The median latency of each route that works without a fault."""
     availability: float = 1.0

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from msgspec.structs import replace
+
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model import Layout, role_of
 from chaos.audit.routes import TAIL_S, Observation, Request
@@ -11,6 +13,7 @@ from chaos.engine.game import GameDay
 from chaos.systems.external.aftermath import RECOVERED
 from loadgen.custom.recorder import UNANSWERED
 from reports.audit.result import Writes
+from reports.checkers.journey import NAME as JOURNEY
 from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
 from reports.rundir import CheckResult, Event, Verdict
@@ -39,6 +42,8 @@ def observe(game: GameDay, verdict: Verdict, sandbox: Sandbox, layout: Layout) -
     durability = checks["durability"]
     if durability.result in ("ok", "failed"):
         seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)
+    if checks[JOURNEY].result != "skipped":
+        seen.journey = replace(checks[JOURNEY], why=redact(checks[JOURNEY].why))
     return seen
 
 

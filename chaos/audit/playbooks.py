@@ -23,6 +23,10 @@ STOP_S, TIER_S = 11.0, 7.0
 that Docker gives the others to stop."""
 OVERHEAD_S = 7.0
 RATE_A_ROUTE, RATE_MAX, LOCUST_USERS = 5, 40, 10
+JOURNEY_USERS = 4
+"""Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
+LOST_PERCENT, LOST_S = 30, 8.0
+"""Not all responses are lost, or no transaction would get as far as its commit."""
 
 Document = dict[str, Any]
 
@@ -34,7 +38,12 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
     document: Document = {"nodes": {role_of(name): _node(name, layout) for name in layout.services}}
     traffic = layout.traffic
     if traffic:
-        source = {"urls": list(traffic.urls), "locustfile": traffic.locustfile, "host": traffic.host}
+        source = {
+            "urls": list(traffic.urls),
+            "journey": list(traffic.journeys),
+            "locustfile": traffic.locustfile,
+            "host": traffic.host,
+        }
         load = {field: value for field, value in source.items() if value}
         document["load"] = {**load, "ports": traffic.destinations(), "timeout": timeout_s}
     return document
@@ -103,9 +112,13 @@ def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
     before_s = BASELINE_S if experiment.fault == "baseline" else BEFORE_S
-    if not layout.traffic.urls:
+    routes = len(layout.traffic.urls) + len(layout.traffic.journeys)
+    if not routes:
         return {}, before_s
-    return {"rate": min(RATE_A_ROUTE * len(layout.traffic.urls), RATE_MAX)}, before_s
+    load = {"rate": min(RATE_A_ROUTE * routes, RATE_MAX)}
+    if layout.traffic.journeys:
+        load["users"] = JOURNEY_USERS
+    return load, before_s
 
 
 def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Document]:
@@ -168,10 +181,12 @@ def _restart_all(layout: Layout) -> tuple[Document, list[Document]]:
 def _on_link(experiment: Experiment) -> Document:
     """The action and its options for a fault between a service and its caller."""
     caller = f"role={role_of(experiment.caller)}"
-    actions = {
+    actions: dict[str, Document] = {
         "slow": {"action": "latency", "with": {"peers": caller, "delay": f"{DELAY_S:g}s"}},
         "cut": {"action": "partition", "with": {"from": caller}},
         "reset": {"action": "connection-reset", "with": {"peers": caller}},
+        # A reset provokes a retry at once. Whether a caller has a timeout is the question of 'cut'.
+        "response-lost": {"with": {"peers": caller, "percent": LOST_PERCENT, "how": "reset"}},
     }
     return actions[experiment.fault]
 
@@ -183,6 +198,8 @@ def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float
         length_s = timeout_s + 2 + experiment.longer_s  # long enough for a request to run into the time limit
     elif experiment.fault == "disk-full":
         length_s = 2 * BRIEF_S
+    elif experiment.fault == "response-lost":
+        length_s = LOST_S
     else:
         length_s = BRIEF_S
     if layout.traffic.locustfile:

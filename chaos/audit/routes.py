@@ -11,6 +11,7 @@ from typing import NamedTuple
 from chaos.audit.model import Link
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, whole_percent
+from reports.rundir import CheckResult
 
 TAIL_S = 3.0
 STUCK_S = 1.0
@@ -50,6 +51,8 @@ class Observation:
     rates: Mapping[Link, float] = field(default_factory=dict)
     """Packets with requests per second, during the fault."""
     writes: Writes | None = None
+    journey: CheckResult | None = None
+    """If the load has journeys, or declares its writes."""
     busy_host: bool = False
 
     @property

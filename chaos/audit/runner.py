@@ -101,6 +101,8 @@ class Runner:
         if requests:
             layout.availability = sum(not request.error for request in requests) / len(requests)
         layout.links = dict.fromkeys(self.discovery.connections(), 0.0) | dict(baseline.rates)
+        if self.discovery.trials is not None:
+            layout.write_links = self.discovery.trials.links_of_writes() & layout.links.keys()
         self.discovery.gaps += gaps.of_load(layout, expected(self.sandbox.project, layout.traffic).links)
         for route in sorted(baseline.requests.keys() - usual_s.keys()):
             _, _, path = route.partition(" ")
@@ -173,6 +175,8 @@ class Runner:
     def _write_files(self, experiment: Experiment, recovery_s: float, after_s: float) -> tuple[Path, Path]:
         playbook, targets = self.files(experiment)
         playbook.parent.mkdir(exist_ok=True)
+        for name, text in self.layout.traffic.journeys.items():
+            playbook.with_name(name).write_text(text, encoding="utf-8")
         document = playbooks.playbook(experiment, self.layout, self.timeout_s, recovery_s, after_s)
         playbook.write_text(playbooks.as_yaml(document), encoding="utf-8")
         project = f"compose: ${{{playbooks.PROJECT_VARIABLE}}}\n"
@@ -193,6 +197,8 @@ def _why_unwell(baseline: Observation) -> str:
         return baseline.trouble
     for name, why in baseline.down.items():
         return f"{name}: {why}"
+    if baseline.journey is not None and baseline.journey.result != "ok":
+        return baseline.journey.why
     return ""
 
 

@@ -42,3 +42,4 @@ def files(project: str, layout: Layout, timeout_s: float, recovery_s: float) -> 
         if experiment.fault not in ("power-off", "disk-full"):  # ordinary volumes do not allow these
             usage += f"# On your running project, which it disturbs: blackstart run {name} --targets {targets}\n"
         yield name, usage + _commented(playbooks.playbook(experiment, layout, timeout_s, recovery_s))
+    yield from layout.traffic.journeys.items()

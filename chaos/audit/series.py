@@ -18,6 +18,7 @@ TITLES = {
     "slow": "the link from {caller} to {service} is slow",
     "cut": "the link from {caller} to {service} is cut",
     "reset": "connections from {caller} to {service} are reset",
+    "response-lost": "responses from {service} to {caller} are lost",
     "power-off": "{service} loses power",
     "disk-full": "the disk of {service} is full",
     "restart-all": "all services restart in reverse order",
@@ -64,6 +65,8 @@ def series(layout: Layout) -> Iterator[Experiment]:
         yield Experiment("cut", name, caller)
         if rate >= 1:  # an idle connection meets no reset
             yield Experiment("reset", name, caller)
+        if (caller, name) in layout.write_links:
+            yield Experiment("response-lost", name, caller)
     has_several_services = len(layout.services) > 1
     stores = _stores_with_disks(layout)
     for name, store in stores.items():
@@ -101,7 +104,7 @@ def conceivable(services: Sequence[str]) -> list[Experiment]:
     """The experiments that discovery could lead to, so that a mistake in ``--only`` is found before it."""
     any_store = Service(store=Store("", cache=False, data="/", settings={}))
     all_links = dict.fromkeys(permutations(services, 2), 1.0)
-    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links)))
+    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, set(all_links))))
 
 
 def tiers(layout: Layout) -> list[list[str]]:

@@ -9,7 +9,7 @@ from blackstart.excuses import Excuse, Excused
 from chaos.audit.analysis import Analysis, Suspect
 
 REPLAYS_MAX = 2
-FACTS = ("loss", "down", "recovery")
+FACTS = ("loss", "duplicate", "down", "recovery")
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 
 

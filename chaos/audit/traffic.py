@@ -1,29 +1,46 @@
-"""Turns ``--url``, ``--openapi`` and ``--locustfile`` into HTTP load that can reach only the private copy."""
+"""Turns ``--url``, ``--openapi``, ``--journey`` and ``--locustfile`` into load that reaches only the private copy."""
 
 from __future__ import annotations
 
 import ast
+import os
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from blackstart._shared.documents.source import decode
+from blackstart._shared.documents.problems import DocumentError
+from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.gaps import Gap
 from chaos.audit.model import Traffic
 from chaos.audit.openapi import routes_in
+from chaos.journeys.draft import file_name
+from chaos.journeys.from_specification import journeys_of
+from chaos.journeys.specification import Specification
+from chaos.systems.external.file import JOURNEYS_MAX
 from chaos.systems.external.load import require_locust
 from loadgen.custom.ports import host_and_port, is_localhost
+from loadgen.journey import file as journey_file
+from reports.phrases import listed
 
 ROUTES_MAX = 40
-FILE_BYTES_MAX = 20 << 20
 
 
 def traffic_of(
-    project: Project, urls: Sequence[str], openapi: Path | None, locustfile: Path | None
+    project: Project,
+    urls: Sequence[str],
+    openapi: Path | None,
+    locustfile: Path | None,
+    journeys: Sequence[Path] = (),
+    *,
+    generate: bool = False,
 ) -> tuple[Traffic, list[Gap]]:
-    """The load, and why routes of the OpenAPI file are left out. Bare paths get their host from discovery."""
+    """The load, and why parts of the OpenAPI file are left out. Bare paths get their host from discovery.
+
+    ``generate`` adds the journeys that can be made from that file.
+    """
     ports = {}
     # Where Docker chooses the published port, the container's own stands for it, unless another is published there.
     for port in sorted(project.ports(), key=lambda port: port.published):
@@ -34,13 +51,37 @@ def traffic_of(
     if (openapi and locustfile) or ((openapi or locustfile) and len(urls) > 1):
         raise InputError("--openapi and --locustfile exclude each other, and take one --url at most, as their base")
     base = urls[0].rstrip("/") if urls else ""
+    if locustfile and journeys:
+        raise InputError("--locustfile and --journey exclude each other", hint="A locustfile can declare its writes.")
     if locustfile:
         return _from_locustfile(locustfile, base, ports), []
-    if openapi:
-        return _from_openapi(openapi, base, ports)
     if len(urls) > ROUTES_MAX:
         raise InputError(f"--url is given {len(urls)} times; the limit is {ROUTES_MAX}")
-    return Traffic(ports, tuple(dict.fromkeys(urls))), []
+    traffic = Traffic(ports, tuple(dict.fromkeys(urls)))
+    if journeys:
+        # A URL without a path only says where the journeys go.
+        routes = tuple(url for url in traffic.urls if urlsplit(url).path)
+        traffic = replace(traffic, urls=routes, host=_origin(base), journeys=_texts_of(journeys))
+    if openapi:
+        return _with_openapi(traffic, Specification(openapi), base, generate=generate)
+    return traffic, []
+
+
+def _origin(url: str) -> str:
+    """A URL without its path; ``/`` for a bare path, whose host discovery finds."""
+    parts = urlsplit(url)
+    return f"{parts.scheme}://{parts.netloc}" if parts.netloc else "/"
+
+
+def _texts_of(journeys: Sequence[Path]) -> dict[str, str]:
+    if len(journeys) > JOURNEYS_MAX:
+        raise InputError(f"--journey is given {len(journeys)} times; the limit is {JOURNEYS_MAX}")
+    texts: dict[str, str] = {}
+    for path in journeys:
+        text = read_text(path)
+        journey_file.parse(text, str(path), os.environ)
+        texts[file_name(path.name.partition(".")[0], texts)] = text
+    return texts
 
 
 def _with_scheme(url: str) -> str:
@@ -63,12 +104,45 @@ def _from_locustfile(locustfile: Path, base: str, ports: Mapping[int, tuple[str,
     return Traffic(ports, locustfile=str(locustfile.absolute()), host=common_host)
 
 
-def _from_openapi(openapi: Path, base: str, ports: Mapping[int, tuple[str, int]]) -> tuple[Traffic, list[Gap]]:
-    urls, left_out = routes_in(_text_of(openapi), openapi, base)
+def _with_openapi(
+    traffic: Traffic, specification: Specification, base: str, *, generate: bool
+) -> tuple[Traffic, list[Gap]]:
+    if not urlsplit(base).path:
+        base += specification.base_path()
+    urls, left_out = routes_in(specification, base)
     for url in urls[ROUTES_MAX:]:
         left_out[urlsplit(url).path] = f"the limit is {ROUTES_MAX} routes"
+    traffic = replace(traffic, urls=tuple(dict.fromkeys(urls[:ROUTES_MAX])))
     gaps = [Gap(f"route:{path}", f"GET {path}: {why}") for path, why in left_out.items()]
-    return Traffic(ports, tuple(dict.fromkeys(urls[:ROUTES_MAX]))), gaps
+    if generate:
+        traffic = _with_generated(traffic, specification, base, gaps)
+    if not traffic:
+        problem = f"{specification.name} has no GET route with examples for its required parameters"
+        raise InputError(problem, hint="Use --url or --journey.")
+    return traffic, gaps
+
+
+def _with_generated(traffic: Traffic, specification: Specification, base: str, gaps: list[Gap]) -> Traffic:
+    """Add the journeys that can be made from a file. Why others cannot is added to ``gaps``."""
+    drafts, left_out = journeys_of(specification, urlsplit(base).path)
+    generated: dict[str, str] = {}
+    for draft in drafts:
+        if unset := [name for name in draft.variables() if name not in os.environ]:
+            left_out[draft.name] = f"it needs {listed(unset)} in the environment"
+        elif len(traffic.journeys) + len(generated) == JOURNEYS_MAX:
+            left_out[draft.name] = f"the limit is {JOURNEYS_MAX} journeys"
+        else:
+            try:
+                generated[file_name(draft.name, {**traffic.journeys, **generated})] = draft.text()
+            except DocumentError as error:
+                left_out[draft.name] = error.problems[0]
+    gaps += [
+        Gap(f"journey:{name}", f"no journey for {name}: {why}", is_optional=True) for name, why in left_out.items()
+    ]
+    if not generated:
+        return traffic
+    journeys = {**traffic.journeys, **generated}
+    return replace(traffic, host=_origin(base), journeys=journeys, generated=frozenset(generated))
 
 
 def _check(url: str, ports: Mapping[int, tuple[str, int]], source: str) -> None:
@@ -89,21 +163,10 @@ def _check(url: str, ports: Mapping[int, tuple[str, int]], source: str) -> None:
         raise InputError(f"{source} names {host}:{port}, which is not a published port of the project", hint=hint)
 
 
-def _text_of(path: Path) -> str:
-    try:
-        with path.open("rb") as file:
-            data = file.read(FILE_BYTES_MAX + 1)
-    except OSError as error:
-        raise InputError(f"{path} cannot be read: {error.strerror}") from None
-    if len(data) > FILE_BYTES_MAX:
-        raise InputError(f"{path} is larger than {FILE_BYTES_MAX >> 20} MiB")
-    return decode(data, str(path))
-
-
 def _hosts_in(locustfile: Path) -> Iterator[str]:
     """The constant hosts of a locustfile's classes, without running it. Its sockets are confined in any case."""
     try:
-        tree = ast.parse(_text_of(locustfile))
+        tree = ast.parse(read_text(locustfile))
     except SyntaxError as error:
         raise InputError(f"{locustfile}, line {error.lineno}: {error.msg}") from None
     for node in ast.walk(tree):

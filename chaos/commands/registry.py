@@ -37,6 +37,9 @@ BUILT_IN = {
         YOUR_SYSTEM, "chaos.commands.compose.audit", "Find what breaks in a private copy of a Compose project."
     ),
     "init": Command(YOUR_SYSTEM, "chaos.commands.compose.init", "Write target files and playbooks for your system."),
+    "journey": Command(
+        YOUR_SYSTEM, "chaos.commands.journey", "Make or try a journey, which finds an application's lost writes."
+    ),
     "schema": Command(
         YOUR_SYSTEM, "chaos.commands.schema", "Print the format of target files, playbooks and other files."
     ),

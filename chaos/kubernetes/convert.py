@@ -12,7 +12,7 @@ from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.playbooks import as_yaml
 from chaos.commands import remote
-from chaos.commands.compose.init import write_new
+from chaos.commands.new_files import write_new
 from chaos.kubernetes.chaos_mesh import Conversion, Unconvertible
 from chaos.kubernetes.settings import from_flags
 from chaos.playbook.load import parse

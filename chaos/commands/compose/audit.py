@@ -26,15 +26,17 @@ from chaos.commands.compose.options import (
     TIMEOUT_S,
     Allowed,
     Files,
+    GenerateWrites,
+    Journeys,
     Locustfile,
     OpenApi,
     Profiles,
     Skipped,
     Subject,
     Urls,
-    make_directory,
     split,
 )
+from chaos.commands.new_files import make_directory
 from chaos.commands.run import finish, play
 from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
@@ -56,6 +58,8 @@ def audit(
     urls: Urls = None,
     openapi: OpenApi = None,
     locustfile: Locustfile = None,
+    journeys: Journeys = None,
+    generate: GenerateWrites = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
     allowed: Allowed = None,
@@ -80,12 +84,12 @@ def audit(
     if as_markdown and (as_json or dry):
         raise InputError("--markdown cannot go with --json or --dry-run")
     if bool(playbook) != bool(targets) or (
-        playbook and any((urls, openapi, locustfile, only, accept, dry, as_markdown))
+        playbook and any((urls, openapi, locustfile, journeys, only, accept, dry, as_markdown))
     ):
         raise InputError("--play and --targets go together, and their files decide the load and the faults")
     accepted = _accepted(accept) if accept else []
     subject = Subject(files, profiles, skipped, allowed)
-    traffic, gaps = traffic_of(subject.project, urls or (), openapi, locustfile)
+    traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate)
     chosen(conceivable(list(subject.project.services)), only := split(only))
     if playbook and targets:
         _play_one(subject, traffic, playbook, targets, out, as_json=as_json)

@@ -10,21 +10,22 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.audit import scaffold
-from chaos.audit.traffic import traffic_of
 from chaos.commands import remote
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,
     Allowed,
     Files,
+    GenerateWrites,
+    Journeys,
     Locustfile,
     OpenApi,
     Profiles,
     Skipped,
     Subject,
     Urls,
-    make_directory,
 )
+from chaos.commands.new_files import make_directory, write_new
 
 app = typer.Typer(add_completion=False)
 
@@ -35,6 +36,8 @@ def init(
     urls: Urls = None,
     openapi: OpenApi = None,
     locustfile: Locustfile = None,
+    journeys: Journeys = None,
+    generate: GenerateWrites = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
     allowed: Allowed = None,
@@ -46,32 +49,19 @@ def init(
     """Write target files and playbooks for a Compose project, from a look at a private copy, or for a Kubernetes
     namespace. Overwrites nothing."""
     if flags := remote.flags_of(context, namespace, image):
-        if any((files, urls, openapi, locustfile, profiles, skipped, allowed)):
+        if any((files, urls, openapi, locustfile, journeys, profiles, skipped, allowed)):
             raise InputError(f"--{min(flags)} goes with none of the options for Compose")
         from chaos.kubernetes.scaffold import first_files
 
-        targets, playbook = write_new(first_files(flags), out)
+        targets, playbook, *_ = write_new(first_files(flags), out)
         print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
     subject = Subject(files, profiles, skipped, allowed)
-    traffic, left_out = traffic_of(subject.project, urls or (), openapi, locustfile)
+    traffic, left_out = subject.traffic(urls, openapi, locustfile, journeys, generate)
     make_directory(out)
     with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, RECOVERY_S))
-    targets, playbook = write_new(texts, out)
+    targets, playbook, *_ = write_new(texts, out)
     for gap in (*left_out, *runner.discovery.gaps):
         typer.echo(f"note: {gap.why}", err=True)
     print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")
-
-
-def write_new(texts: dict[str, str], out: Path) -> list[Path]:
-    """Returns the first two files: a target file and a playbook."""
-    make_directory(out)
-    for name, text in texts.items():
-        try:
-            with (out / name).open("x", encoding="utf-8") as file:
-                file.write(text)
-            print(f"wrote {out / name}")
-        except FileExistsError:
-            print(f"kept  {out / name}, which exists")
-    return [out / name for name in list(texts)[:2]]

@@ -15,8 +15,10 @@ from blackstart.errors import InputError
 from chaos.audit.copy import project
 from chaos.audit.copy.firewall import ALLOWANCES
 from chaos.audit.copy.sandbox import private_copy, refuse_unsafe
+from chaos.audit.gaps import Gap
 from chaos.audit.model import Traffic
 from chaos.audit.runner import Runner
+from chaos.audit.traffic import traffic_of
 from chaos.commands.operating.suite import signals_interrupt
 from chaos.commands.terminal import console
 from chaos.nemesis.lockout import refuse_if_locked
@@ -28,7 +30,21 @@ Files = Annotated[list[Path] | None, typer.Argument(help="Compose files, or thei
 Urls = Annotated[
     list[str] | None, typer.Option("--url", help="A route to GET, such as http://localhost:8080/cart; repeatable.")
 ]
-OpenApi = Annotated[Path | None, typer.Option(metavar="FILE", help="Request the GET routes of an OpenAPI file.")]
+OpenApi = Annotated[
+    Path | None,
+    typer.Option(metavar="FILE", help="Request an OpenAPI file's GET routes, and play journeys made from it."),
+]
+Journeys = Annotated[
+    list[Path] | None, typer.Option("--journey", metavar="FILE", help="Write and read back with it; repeatable.")
+]
+GenerateWrites = Annotated[
+    bool | None,
+    typer.Option(
+        "--generate-writes/--no-generate-writes",
+        help="Whether to make journeys from --openapi; by default, unless there is an --allow.",
+        show_default=False,
+    ),
+]
 Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate the load with Locust.")]
 Profiles = Annotated[list[str] | None, typer.Option("--profile", help="A Compose profile to enable; repeatable.")]
 Skipped = Annotated[
@@ -64,15 +80,21 @@ class Subject:
             self._said[text] = time.monotonic() + REPEAT_S
             console().print(f"  {text}", style="dim", markup=False, emoji=False, soft_wrap=True)
 
+    def traffic(
+        self, urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys, generate: GenerateWrites
+    ) -> tuple[Traffic, list[Gap]]:
+        """The load that the options describe, and what it leaves out."""
+        # With any allowance the copy may reach production, and so would writes that nobody has seen.
+        is_held_back = bool(generate is None and openapi and self.allowed)
+        writes = generate is not False and not is_held_back
+        traffic, gaps = traffic_of(self.project, urls or (), openapi, locustfile, journeys or (), generate=writes)
+        if is_held_back:
+            why = "with --allow, no writes are generated from the OpenAPI file unless --generate-writes asks for them"
+            gaps.append(Gap("journeys", why, is_optional=True))
+        return traffic, gaps
+
     @contextmanager
     def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[Runner]:
         refuse_if_locked()
         with signals_interrupt(), private_copy(self.project, self.allowed, self.say) as sandbox:
             yield Runner(sandbox, traffic, directory, timeout_s)
-
-
-def make_directory(path: Path) -> None:
-    try:
-        path.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise InputError(f"cannot make {path}: {error.strerror}", hint="Choose another place with --out.") from None

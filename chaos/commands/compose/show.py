@@ -36,15 +36,18 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], timeout_s: float
     mounts = [it for service in project.services.values() for it in service["volumes"]]
     copied = sorted({it["source"] for it in mounts if it["type"] == "bind" and not it.get("read_only")})
     routes = list(routes_of(list(layout.traffic.urls)))
+    journeys = list(layout.traffic.journeys)
     if as_json:
         experiments = [{"name": it.name, "title": it.title, "seconds": seconds} for it, seconds in planned.items()]
         about = {"schema": 1, "project": project.name, "services": list(project.services), "copied": copied}
-        print(json.dumps(about | {"routes": routes, "experiments": experiments, "seconds": total_s}))
+        print(
+            json.dumps(about | {"routes": routes, "journeys": journeys, "experiments": experiments, "seconds": total_s})
+        )
         return
     print(f"A private copy of {project.name}: {', '.join(project.services)}")
     print(f"  volumes: new and empty; bind mounts to copy: {', '.join(copied) or 'none'}")
     print(f"  it can reach: {', '.join(['itself', *subject.allowed])}")
-    print(f"  load: {layout.traffic.locustfile or ', '.join(routes) or 'GET / on each published HTTP port'}")
+    print(f"  load: {layout.traffic.locustfile or ', '.join(routes + journeys) or 'GET / on each published HTTP port'}")
     for it, seconds in planned.items():
         print(f"  {seconds:3.0f} s  {it.name:{max(len(it.name) for it in planned)}}  {it.title}")
     length = f"{counted(len(planned), 'experiment')}, about {counted(math.ceil(total_s / 60), 'minute')}"

@@ -1,0 +1,225 @@
+"""Pairs the operations of an OpenAPI file that create something with those that read it. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from chaos.journeys.bodies import Body, Schema, flat, type_of
+from chaos.journeys.draft import Document, Draft
+from chaos.journeys.places import json_path
+from chaos.journeys.specification import Missing, Operation, Specification
+from loadgen.journey.templates import literal
+
+_ITEM = re.compile(r"(?P<collection>.*)/\{(?P<parameter>[^/{}]+)\}/?")
+_ENVELOPES = ("data", "items", "results", "result", "records", "content")
+_BODY_KINDS = {"application/x-www-form-urlencoded": "form", "multipart/form-data": "multipart"}
+_PAGING = {"page": "{page}", "offset": "{offset}", "skip": "{offset}"}
+
+
+class Drafts(NamedTuple):
+    made: list[Draft]
+    left_out: dict[str, str]
+    """Why an operation that creates something has no journey."""
+
+
+def journeys_of(specification: Specification, base_path: str) -> Drafts:
+    """A journey for each POST to a collection that can be read, and otherwise for a PUT of an item."""
+    items: dict[str, str] = {}
+    for path in specification.paths():
+        if item := _ITEM.fullmatch(path):
+            items.setdefault(item["collection"], path)
+    drafts = Drafts([], {})
+    collections = {path.rstrip("/"): path for path in specification.paths() if not _ITEM.fullmatch(path)}
+    for stem in {**collections, **items}:
+        pair = None
+        with specification.reading(f"paths.{stem}"):
+            try:
+                pair = Pair(specification, base_path, collections.get(stem, ""), items.get(stem, ""))
+                if pair.create is not None and (pair.read or pair.listing):
+                    drafts.made.append(pair.draft(pair.create))
+            except Missing as why:
+                drafts.left_out[pair.create.label if pair and pair.create else stem] = str(why)
+    return drafts
+
+
+class Pair:
+    """The operations on a collection and on its items."""
+
+    def __init__(self, specification: Specification, base_path: str, collection: str, item: str) -> None:
+        self._specification = specification
+        self._base_path = base_path
+        self._parents: dict[str, str] = {}
+        """The templates of the ids that the setup captures, by their parameters."""
+        self.read = specification.operation("get", item)
+        self.listing = specification.operation("get", collection)
+        self.create = specification.operation("post", collection)
+        if self.create is None and self.read is not None:
+            self.create = specification.operation("put", item)
+        self._delete = specification.operation("delete", item)
+        match = _ITEM.fullmatch(item)
+        self._parameter = match["parameter"] if match else ""
+
+    def draft(self, create: Operation) -> Draft:
+        setup = self._create_parents(create)
+        write, identifier, capture = self._creation(create)
+        if capture and (self.read or self._delete):
+            write["capture"] = {"id": capture}
+        document: Document = {**self._credentials(create), "setup": setup, "write": write}
+        listing = self._list()
+        if self.read is not None:
+            document["read"] = self._request(self.read, identifier)
+        elif listing is not None:
+            document["read"] = listing
+        else:
+            raise Missing("nothing reads what it creates")
+        if listing is not None and "items" in listing:
+            document["list"] = listing
+        if self._delete is not None:
+            document["delete"] = self._request(self._delete, identifier)
+        name = re.sub(r"/\{[^/]*\}", "", create.path)
+        return Draft(name, document, [f"Made from {self._specification.name}, for {create.label}."])
+
+    def _creation(self, create: Operation) -> tuple[Document, str, Document | None]:
+        """The request that creates an item, the template of its id, and how that is captured."""
+        kind, media = self._media_of(create)
+        body = Body(self._specification, media)
+        identifier, capture = self._identifier(create, body, flat(self._specification, media.get("schema", {})))
+        value = body.value
+        if kind != "json":
+            value = {name: _form_text(field) for name, field in value.items()}
+        return self._request(create, identifier) | {kind: value}, identifier, capture
+
+    def _create_parents(self, create: Operation) -> list[Document]:
+        """The requests that create what an item belongs to, such as the board of a card. A copy has no data, so an
+        example serves only for a parent that cannot be created."""
+        setup = []
+        for parameter in re.finditer(r"/\{([^/{}]+)\}(?=/.)", create.path):
+            collection = create.path[: parameter.start()]
+            parent = Pair(self._specification, self._base_path, collection, create.path[: parameter.end()])
+            parent._parents = self._parents
+            if parent.create is None:
+                continue
+            with suppress(Missing):
+                request, _, capture = parent._creation(parent.create)
+                if capture is not None:
+                    name = f"parent_{len(setup) + 1}"
+                    setup.append(request | {"capture": {name: capture}})
+                    self._parents[parameter[1]] = f"{{{name}}}"
+        return setup
+
+    def _request(self, operation: Operation, identifier: str) -> Document:
+        own = {self._parameter: identifier} if identifier else {}
+        path = self._specification.filled(operation, self._parents | own)
+        request: Document = {operation.method: literal(self._base_path) + path}
+        query = {name: literal(value) for name, value in self._specification.required_query(operation).items()}
+        headers = {}
+        for name, parameter in operation.parameters.items():
+            if parameter["in"] == "header" and "idempotency" in name.lower():
+                headers[name] = "{uuid}"
+            elif parameter["in"] == "header" and parameter.get("required"):
+                headers[name] = literal(self._specification.example_of(name, operation))
+        return request | {field: value for field, value in {"query": query, "headers": headers}.items() if value}
+
+    def _media_of(self, create: Operation) -> tuple[str, Schema]:
+        """The field of a journey for an operation's body, and the body's schema and examples."""
+        content = self._specification.resolved(create.definition.get("requestBody", {})).get("content", {})
+        for media_type in sorted(content, key=lambda media_type: "json" not in media_type):
+            if "json" in media_type or media_type in _BODY_KINDS:
+                return _BODY_KINDS.get(media_type, "json"), content[media_type] or {}
+        # Swagger has the body among the parameters.
+        for parameter in create.parameters.values():
+            if parameter["in"] == "body":
+                return "json", parameter
+        fields = {name: field for name, field in create.parameters.items() if field["in"] == "formData"}
+        if not fields:
+            raise Missing("it has neither a JSON body nor a form")
+        required = [name for name, field in fields.items() if field.get("required")]
+        return "form", {"schema": {"type": "object", "properties": fields, "required": required}}
+
+    def _identifier(self, create: Operation, body: Body, schema: Schema) -> tuple[str, Document | None]:
+        """The template of the new item's id, and how it is captured unless the client chooses it."""
+        if not self._parameter:
+            return "", None
+        names = list(dict.fromkeys([self._parameter, "id", "uuid", "_id", "pk", "key", "slug"]))
+        if create.method == "put":
+            parameter = create.parameters.get(self._parameter, {})
+            return _chosen_id(flat(self._specification, parameter.get("schema", parameter))), None
+        for name in names[:2]:
+            if isinstance(body.value, dict) and name in body.value:
+                # An example's id would make the second write replace the first.
+                chosen = _chosen_id(flat(self._specification, schema["properties"].get(name, {})))
+                body.put((name,), chosen)
+                if name not in self._response_of(create)["properties"]:
+                    return chosen, None
+        fields = self._response_of(create)["properties"]
+        if present := next((name for name in names if name in fields), None):
+            return "{id}", {"json": json_path([present])}
+        if any("location" in map(str.lower, response.get("headers", ())) for response in self._successes(create)):
+            return "{id}", {"header": "Location", "pattern": r"([^/?]+)/?(?:\?|$)"}
+        guesses = [json_path([*envelope, name]) for envelope in ((), ("data",)) for name in ("id", self._parameter)]
+        return "{id}", {"json": " || ".join(dict.fromkeys(guesses))}
+
+    def _successes(self, operation: Operation) -> Iterator[Mapping[str, Any]]:
+        for status, response in operation.definition.get("responses", {}).items():
+            if str(status).startswith("2"):
+                yield self._specification.resolved(response) or {}
+
+    def _response_of(self, operation: Operation) -> Schema:
+        """The schema of an operation's success; an empty one if the file has none."""
+        for response in self._successes(operation):
+            for media in (response, *response.get("content", {}).values()):
+                if media and "schema" in media:
+                    return flat(self._specification, media["schema"])
+        return flat(self._specification, {})
+
+    def _list(self) -> Document | None:
+        if self.listing is None:
+            return None
+        request = None
+        with suppress(Missing):
+            request = self._request(self.listing, "")
+        if request is None:
+            return None
+        for name in self.listing.parameters.keys() & _PAGING.keys():
+            request["query"] = request.get("query", {}) | {name: _PAGING[name]}
+        schema = self._response_of(self.listing)
+        fields = {name: flat(self._specification, field) for name, field in schema["properties"].items()}
+        arrays = [name for name, field in fields.items() if type_of(field) == "array"]
+        arrays.sort(key=lambda name: name not in _ENVELOPES)
+        if type_of(schema) == "array":
+            return request | {"items": "@"}
+        if arrays:
+            return request | {"items": json_path(arrays[:1])}
+        # The file does not describe the response.
+        return request if fields else request | {"items": " || ".join([*_ENVELOPES, "@"])}
+
+    def _credentials(self, create: Operation) -> Document:
+        """What the first way to authenticate needs, as variables."""
+        document = self._specification.document
+        schemes = document.get("components", {}).get("securitySchemes") or document.get("securityDefinitions") or {}
+        ways = create.definition.get("security", document.get("security")) or [{}]
+        credentials: Document = {}
+        for name in ways[0] if {} not in ways else ():
+            scheme = self._specification.resolved(schemes.get(name, {}))
+            if "basic" in (scheme.get("type"), str(scheme.get("scheme")).lower()):
+                credentials["basic-auth"] = "${APP_USER}:${APP_PASSWORD}"
+            elif scheme.get("type") != "apiKey":
+                credentials.setdefault("headers", {})["Authorization"] = "Bearer ${APP_TOKEN}"
+            elif scheme.get("in") == "header":
+                credentials.setdefault("headers", {})[scheme["name"]] = "${APP_API_KEY}"
+        return credentials
+
+
+def _chosen_id(schema: Schema) -> str:
+    if type_of(schema) in ("integer", "number"):
+        return "{number}"
+    return "{uuid}" if schema.get("format") == "uuid" else "{value}"
+
+
+def _form_text(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_form_text(part) for part in value]
+    return str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,0 +1,215 @@
+"""Turns recorded requests into those of a journey, and traces the values in them back to their sources. Pure.
+
+What an earlier response has supplied becomes a capture, which draws that request into the journey too. A secret without
+such a source becomes a variable. Cookies are left out, because a session collects its own.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+from chaos.journeys.draft import Document
+from chaos.journeys.places import DISTINCTIVE, capture_of, is_id, named
+from chaos.journeys.recording import Exchange, Fields
+from loadgen.journey.file import OF_A_PAGE, OF_A_WRITE
+from loadgen.journey.templates import literal
+
+PASSWORD = re.compile(r"pass(word|wd|phrase|code)|(^|[^a-z])(pass|pwd|pw|pin)($|[^a-z])|secret", re.IGNORECASE)
+SOURCES_MAX = 200
+"""How far back a value is traced."""
+_FORGERY_TOKEN = re.compile(r"[cx]srf|authenticity|verification.?token|nonce|^_token$", re.IGNORECASE)
+_CREDENTIAL = re.compile(r"token|auth(?!or)|authorization|api.?key|session|credential|signature|^otp$", re.IGNORECASE)
+_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+_OPAQUE = re.compile(r"(?=.*\d)[\w+/.=-]{24,}", re.ASCII)
+_BROWSERS_OWN = re.compile(
+    r":|sec-|if-|accept-|x-forwarded|x-client-data|proxy-|(cookie|host|connection|content-length|user-agent|pragma|dnt"
+    r"|cache-control|priority|te|upgrade-insecure-requests|baggage|traceparent|sentry-trace|purpose)$"
+)
+_COOKIE_OF_HEADER = {"x-csrftoken": "csrftoken", "x-xsrf-token": "XSRF-TOKEN"}
+"""Where Django's and Angular's scripts take these headers from. A sanitized recording does not show it."""
+
+
+class Tracer:
+    """Collects the requests of a journey by section, from the exchanges with one host."""
+
+    def __init__(self, exchanges: Sequence[Exchange], marker: str, write: Exchange, login: Exchange | None) -> None:
+        self.known: dict[str, str] = {}
+        """The templates of recorded values that belong to the write, such as its id."""
+        self._exchanges = exchanges
+        self._marker = marker
+        self._write = write
+        self._login = login
+        self._placed: dict[Exchange, tuple[str, Document]] = {}
+        self._names = {"host", *OF_A_WRITE, *OF_A_PAGE}
+        self._variables: dict[str, str] = {}
+
+    def section(self, name: str) -> list[Document]:
+        """The requests that were placed in a section, in the recorded order."""
+        in_order = sorted(self._placed.items(), key=lambda placed: placed[0].number)
+        return [request for _, (section, request) in in_order if section == name]
+
+    def place(self, exchange: Exchange, section: str) -> Document:
+        """Add an exchange to a section, unless it is in one."""
+        if exchange not in self._placed:
+            self._placed[exchange] = (section, self.request(exchange, section))
+        return self._placed[exchange][1]
+
+    def capture(self, source: Exchange, section: str, name: str, how: Document) -> str:
+        """Have a value captured from an exchange. Returns its template."""
+        captures = self.place(source, section).setdefault("capture", {})
+        for existing, same in captures.items():
+            if same == how:
+                return f"{{{existing}}}"
+        name = _unused(re.sub(r"^\d|\W", "_", name.lower().removeprefix("x-"), flags=re.ASCII) or "id", self._names)
+        self._names.add(name)
+        captures[name] = how
+        return f"{{{name}}}"
+
+    def request(self, exchange: Exchange, section: str) -> Document:
+        segments = [self._segment(segment, exchange, section) for segment in exchange.path.split("/")]
+        request: Document = {exchange.method.lower(): "/".join(segments)}
+        if exchange.query:
+            request["query"] = self._fields(exchange.query, exchange, section)
+        if headers := self._headers(exchange, section):
+            request["headers"] = headers
+        if exchange.kind in ("form", "multipart"):
+            request[exchange.kind] = self._fields(exchange.payload, exchange, section)
+        elif exchange.kind:
+            request[exchange.kind] = self._json("", exchange.payload, exchange, section)
+        if exchange.method != "GET":
+            request["status"] = exchange.answer.status
+        return request
+
+    def _segment(self, segment: str, exchange: Exchange, section: str) -> str:
+        value = unquote(segment)
+        if value in self.known:
+            return self.known[value]
+        if re.search(r"\d", value) and not self._has_marker(value):
+            traced = self._template("id", value, exchange, section)
+            if traced != literal(value):
+                return traced
+        return self._with_value(segment)
+
+    def _fields(self, fields: Fields, exchange: Exchange, section: str) -> Document:
+        by_name: dict[str, list[str]] = {}
+        for name, value in fields:
+            by_name.setdefault(name, []).append(self._template(name, value, exchange, section))
+        return {name: values if len(values) > 1 else values[0] for name, values in by_name.items()}
+
+    def _json(self, name: str, value: Any, exchange: Exchange, section: str) -> Any:
+        if isinstance(value, dict):
+            return {literal(key): self._json(key, part, exchange, section) for key, part in value.items()}
+        if isinstance(value, list):
+            return [self._json(name, part, exchange, section) for part in value]
+        if value is None or isinstance(value, bool):
+            return value
+        template = self._template(name, str(value), exchange, section)
+        return value if template == str(value) else template
+
+    def _headers(self, exchange: Exchange, section: str) -> dict[str, str]:
+        headers = {}
+        changes = exchange.method != "GET"
+        for name, value in exchange.headers.items():
+            template = None
+            if name in ("origin", "referer"):
+                # Protection against forged requests looks at their host. The rest may hold a token.
+                template = changes and ("{host}" if name == "origin" else "{host}/")
+            elif name == "accept":
+                template = "text/html" if value.startswith("text/html") else literal(value)
+            elif name == "content-type":
+                template = exchange.kind in ("json", "text") and value != "application/json" and literal(value)
+            elif name == "authorization":
+                scheme, space, credential = value.rpartition(" ")
+                template = literal(scheme + space) + self._template("token", credential, exchange, "login")
+            elif not _BROWSERS_OWN.match(name):
+                template = self._template(name, value, exchange, section)
+            if template and template != "*/*":
+                headers[name.title()] = template
+        return headers
+
+    def _template(self, name: str, value: str, exchange: Exchange, section: str) -> str:
+        """What to send in place of a field's recorded value."""
+        if not value or self._has_marker(value):
+            return self._with_value(value)
+        if value in self._variables or PASSWORD.search(name):
+            return self._variable("password" if PASSWORD.search(name) else name, value)
+        if value in self.known and (is_id(name) or len(value) >= DISTINCTIVE):
+            return self.known[value]
+        is_token = bool(_FORGERY_TOKEN.search(name) or _CREDENTIAL.search(name))
+        is_opaque = bool(_OPAQUE.fullmatch(value)) and not _UUID.fullmatch(value)
+        if is_token or is_opaque or is_id(name) or _UUID.fullmatch(value):
+            # An id that a page has merely shown is that of something which existed before, and stays.
+            traced = self._traced(name, value, exchange, section, only_created=not (is_token or is_opaque))
+            if traced is not None:
+                return traced
+        if _FORGERY_TOKEN.search(name) and (assumed := self._assumed_source(name, exchange, section)):
+            return assumed
+        if exchange is self._write and (_UUID.fullmatch(value) or "idempotency" in name.lower()):
+            return self.known.setdefault(value, self._made_up(value))
+        if (is_token and len(value) >= DISTINCTIVE) or (is_opaque and not is_id(name)):
+            return self._variable(name, value)
+        return literal(value)
+
+    def _made_up(self, value: str) -> str:
+        """An id that no response has supplied was made up by the page, for this write."""
+        shown_before = any(value in source.answer.text for source in self._before(self._write))
+        return literal(value) if shown_before else "{uuid}"
+
+    def _before(self, exchange: Exchange) -> list[Exchange]:
+        """The exchanges that may be the source of its values, the latest first."""
+        earlier = [source for source in self._exchanges if source.number < exchange.number and source.succeeded]
+        return earlier[::-1][:SOURCES_MAX]
+
+    def _traced(self, name: str, value: str, exchange: Exchange, section: str, *, only_created: bool) -> str | None:
+        sources = self._before(exchange)
+        # What the login has supplied is taken from there, even if later responses repeat it.
+        sources.sort(key=lambda source: source is not self._login)
+        for source in sources:
+            if only_created and source.method == "GET":
+                continue
+            if how := capture_of(value, source.answer):
+                return self.capture(source, self._section_of(source, section), name, how)
+        return None
+
+    def _assumed_source(self, name: str, exchange: Exchange, section: str) -> str | None:
+        """Browsers drop the bodies of pages that were left, and may be told to drop cookies."""
+        pages = [source for source in self._before(exchange) if source.is_page]
+        referer = urlsplit(exchange.headers.get("referer", "")).path
+        pages.sort(key=lambda page: page.path != referer)
+        if not pages:
+            return None
+        if name in _COOKIE_OF_HEADER:
+            how = {"cookie": _COOKIE_OF_HEADER[name]}
+        elif name in exchange.headers:
+            how = {"html": "meta[name*=csrf][name*=token]"}
+        else:
+            how = {"html": named("input", name)}
+        return self.capture(pages[0], self._section_of(pages[0], section), name, how)
+
+    def _section_of(self, source: Exchange, needed_in: str) -> str:
+        if needed_in == "login" or (self._login is not None and source.number <= self._login.number):
+            return "login"
+        return "delete" if needed_in == "delete" and source.number > self._write.number else "write"
+
+    def _variable(self, name: str, value: str) -> str:
+        if value not in self._variables:
+            stem = re.sub(r"\W+", "_", name.lower().removeprefix("x-"), flags=re.ASCII).strip("_").upper()
+            self._variables[value] = _unused(f"APP_{stem or 'SECRET'}", set(self._variables.values()))
+        return f"${{{self._variables[value]}}}"
+
+    def _has_marker(self, text: str) -> bool:
+        return self._marker.lower() in text.lower()
+
+    def _with_value(self, text: str) -> str:
+        return "{value}".join(map(literal, re.split(re.escape(self._marker), text, flags=re.IGNORECASE)))
+
+
+def _unused(stem: str, taken: set[str]) -> str:
+    name, number = stem, 1
+    while name in taken:
+        number += 1
+        name = f"{stem}_{number}"
+    return name

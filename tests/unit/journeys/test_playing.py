@@ -1,0 +1,256 @@
+"""From a journey's requests to its check, against an application that a test breaks."""
+
+import threading
+
+import msgspec
+import pytest
+
+from blackstart.history import Model
+from chaos import cli
+from loadgen.custom.recorder import Orders
+from loadgen.journey import driver, file
+from loadgen.journey.client import terms_of
+from loadgen.journey.read_back import ReadBack
+from loadgen.journey.site import Failed
+from loadgen.journey.visitor import writes_in
+from reports.checkers import journey as checker
+from reports.checkers.evidence import History
+from reports.checkers.workloads.runs import judge_run
+from reports.metrics import load_operations
+from tests.helpers.blackstart import wait_until
+from tests.helpers.servers.shop import API, FORMS, PASSWORD
+
+LATEST = API.partition("read:")[0] + "read: {get: /api/latest}"
+
+
+class Day:
+    """The steps of a game day's load, in this process."""
+
+    def __init__(self, folder, shop, text):
+        self.folder = folder
+        loaded = file.parse(text, "shop.yaml", {"PASSWORD": PASSWORD})
+        journeys = {"shop.yaml": loaded.journey.model_dump(mode="json", by_alias=True, exclude_unset=True)}
+        orders = Orders(run=str(folder), nodes=[], host=shop.url, journeys=journeys, rate=100, users=3, settle_s=0.05)
+        self._path = folder / "load" / "orders.json"
+        self._path.parent.mkdir()
+        self._path.write_bytes(msgspec.json.encode(orders))
+        self.driver = driver.JourneyDriver(self._path, driver.Secrets(dict(loaded.variables)))
+        self.problem = self.driver.prove().problem
+        self._terms = terms_of("shop.yaml", loaded)
+        self._visitor = self.driver.visitor(driver.ledger_of(orders, "test"))
+        self._read_back = ReadBack()
+
+    def write(self, count=1, *, read=True):
+        assert not self.problem
+        for _ in range(count):
+            written = self._visitor.write(self._terms)
+            if read:
+                self.read(written)
+        return written
+
+    def read(self, written):
+        self._read_back.read(self._visitor, written)
+
+    def history(self):
+        return History.read(self.folder / "history")
+
+    def check(self):
+        self._path.with_name(driver.WRITES).write_bytes(msgspec.json.encode(writes_in(self.history().operations)))
+        driver.sweep(self._path, self.driver.visitor, patience_s=0.3)
+        self.result = checker.check(self.history(), [])
+        return self.result.result, {fate: count for fate, count in self.result.counts.items() if count}
+
+
+@pytest.fixture
+def begin(tmp_path, shop):
+    return lambda text=API: Day(tmp_path, shop, text)
+
+
+def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(begin, shop):
+    day = begin()
+    shop.store("somebody else's order")
+    load = threading.Thread(target=day.driver.load)
+    load.start()
+    wait_until(lambda: len(shop.orders) > 20)
+    day.driver.stopping.set()
+    load.join()
+    assert day.check() == ("ok", {})
+    assert day.result.why.endswith("are there exactly once")
+    assert list(shop.orders.values()) == ["somebody else's order"]
+    routes = {operation.key for operation in load_operations(day.history().operations)}
+    assert routes == {"POST /api/orders", "GET /api/orders/{id}"}
+    stored = b"".join(path.read_bytes() for path in day.folder.rglob("*") if path.is_file())
+    assert not any(secret.encode() in stored for secret in ("s3cret", *shop.sessions))
+
+
+def test_a_loss_is_found_although_its_id_is_given_out_again_and_the_new_owner_is_not_deleted(begin, shop):
+    day = begin()
+    lost = day.write(3)
+    del shop.orders[lost.details["id"]]
+    assert shop.store("somebody else's order") == lost.details["id"]
+    assert day.check() == ("failed", {"lost": 1})
+    (finding,) = day.result.findings
+    assert (finding["request"], finding["value"]) == ("POST /api/orders", lost.value)
+    assert list(shop.orders.values()) == ["somebody else's order"]
+    assert judge_run(day.history(), Model("exactly-once"))[1].findings[0]["anomaly"] == "lost"
+
+
+def test_the_loss_of_everything_is_found(begin, shop):
+    day = begin()
+    day.write(3)
+    shop.orders.clear()
+    assert day.check() == ("failed", {"lost": 5})
+
+
+@pytest.mark.parametrize(
+    "paging",
+    ["", ', query: {page: "{page}"}', ', query: {page: "{next}"}, next: {json: cursor}', ", next: {json: next}"],
+)
+def test_a_duplicate_is_found_on_any_page_also_of_a_write_without_an_answer(begin, shop, paging):
+    day = begin(API.replace("items: results", f"items: results{paging}"))
+    shop.store(day.write(5).value)
+    shop.save = lambda note: shop.store(note) and shop.store(note) and None
+    with pytest.raises(Failed, match="no 'id' to capture"):
+        day.write()
+    assert day.check() == ("failed", {"duplicated": 2})
+
+
+def test_without_a_list_the_result_says_that_duplicates_are_untested(begin, shop):
+    day = begin(FORMS)
+    shop.store(day.write().value)
+    assert day.check() == ("ok", {"not-listed": 3})
+    assert "duplicates are untested" in day.result.why
+
+
+def test_a_list_that_shows_only_the_latest_loses_nothing_and_says_what_it_left_untested(begin):
+    day = begin(API.replace("/api/orders, items: results", '/api/latest, items: "@"'))
+    day.write(3)
+    assert day.check() == ("ok", {"not-listed": 2})
+    assert "the list lacks 2" in day.result.why
+
+
+def test_a_read_that_shows_only_the_latest_proves_no_loss(begin):
+    day = begin(LATEST)
+    day.write(3)
+    assert day.check()[0] == "unknown"
+    assert "shows only some of the values" in day.result.why
+
+
+def test_a_read_that_shows_all_values_proves_one(begin, shop):
+    day = begin(LATEST.replace("/api/latest", "/api/orders"))
+    del shop.orders[day.write(5).details.get("id", 4)]
+    result, counts = day.check()
+    assert (result, counts["lost"]) == ("failed", 1)
+
+
+@pytest.mark.parametrize(("within", "finished", "fate"), [(0, True, "read-late"), (0.2, False, "never-finished")])
+def test_work_in_the_background(begin, shop, within, finished, fate):
+    day = begin(FORMS.replace('li"}', f'li", within: {within}s}}'))
+    day.write()
+    shop.save = lambda note: 99
+    waiting = day.write()
+    if finished:
+        shop.store(waiting.value)
+    result, counts = day.check()
+    assert (result, counts[fate], counts.get("lost")) == ("failed", 1, None)
+
+
+def test_the_final_read_waits_for_work_that_still_has_time(begin, shop):
+    day = begin(FORMS.replace('li"}', 'li", within: 1m}'))
+    shop.save = lambda note: threading.Timer(0.4, shop.store, [note]).start()
+    day.write()
+    assert day.check()[0] == "ok"
+
+
+@pytest.mark.parametrize("status", [404, 500, 429, 403])
+def test_an_application_that_answers_every_read_alike_has_lost_nothing(begin, shop, status):
+    day = begin()
+    day.write(2)
+    shop.status = status
+    assert day.check()[0] == "unknown"
+
+
+def test_a_proxy_that_finds_nothing_for_a_while_makes_no_write_late(begin, shop):
+    day = begin()
+    day.write()
+    written = day.write(read=False)
+    shop.status = 404
+    day.read(written)
+    shop.status = 0
+    assert day.check() == ("ok", {})
+
+
+@pytest.mark.parametrize("text", [API, FORMS])
+def test_a_lost_session_is_replaced_and_no_write_is_sent_twice(begin, shop, text):
+    day = begin(text)
+    written = day.write()
+    shop.sessions.clear()
+    day.read(written)
+    if text is API:
+        with pytest.raises(Failed, match="asks for a login"):
+            day.write()
+    day.write()
+    bodies = [body for method, _, _, body in shop.requests if method == "POST" and "note" in body]
+    assert len(bodies) == len(set(bodies))
+    assert day.check()[0] == "ok"
+
+
+def test_a_redirect_to_the_login_acknowledges_nothing(begin, shop):
+    day = begin(
+        FORMS.replace('  - {get: /new, capture: {fresh: {html: "input[name=csrf]"}}}\n', "").replace("fresh", "csrf")
+    )
+    day.write()
+    shop.sessions.clear()
+    with pytest.raises(Failed, match="asks for a login"):
+        day.write()
+    assert day.check()[0] == "ok"
+
+
+def overwrite(shop, note):
+    shop.orders[1] = note
+    return 1
+
+
+@pytest.mark.parametrize(
+    ("text", "save", "why"),
+    [
+        (FORMS.replace(', items: "#orders li"', ""), None, "as an echo of its query"),
+        (FORMS.replace('{value}}, items: "#orders li"', "x}"), lambda shop, note: 1, "does not show a value"),
+        (FORMS.replace(", status: 303", ""), None, "if a redirect acknowledges it"),
+        (FORMS.replace("${PASSWORD}", "wrong"), None, "asks for a login"),
+        (API, overwrite, "a second write hides the first"),
+        (API, lambda shop, note: shop.store(note) and shop.store(note), "shows one write 2 times"),
+        (API, lambda shop, note: threading.Timer(0.1, shop.store, [note]).start() or 1, "raise the read's 'within'"),
+        (API.replace("json: id", "json: number"), None, "has no 'id' to capture"),
+        (API.replace("items: results", "items: '#orders li'"), None, "does not fit the JSON"),
+    ],
+)
+def test_a_journey_that_could_not_fail_or_not_pass_is_refused(begin, shop, text, save, why):
+    if save:
+        shop.save = lambda note: save(shop, note)
+    assert why in begin(text).problem
+
+
+def test_what_is_captured_stays_text(begin, shop):
+    hostile = '../x?y#z "{value}" ${PASSWORD}'
+    shop.save = lambda note: hostile
+    begin(API.replace('read: {get: "/api/orders/{id}"}', 'read: {post: "/elsewhere/{id}", json: {id: "<{id}>"}}'))
+    _, path, _, body = next(request for request in shop.requests if "elsewhere" in request[1])
+    assert path == "/elsewhere/..%2Fx%3Fy%23z%20%22%7Bvalue%7D%22%20%24%7BPASSWORD%7D"
+    assert msgspec.json.decode(body) == {"id": f"<{hostile}>"}
+
+
+@pytest.mark.parametrize(("password", "code"), [(PASSWORD, 0), ("hunter2", 3)])
+def test_try_names_the_system_shows_each_step_and_hides_the_password(
+    shop, tmp_path, monkeypatch, capsys, password, code
+):
+    monkeypatch.setenv("PASSWORD", password)
+    (tmp_path / "shop.yaml").write_text(API)
+    assert cli.run(["journey", "--try", str(tmp_path / "shop.yaml")]) == 2
+    assert not shop.requests
+    assert cli.run(["journey", "--try", str(tmp_path / "shop.yaml"), "--url", shop.url]) == code
+    said = "".join(capsys.readouterr())
+    assert f"This writes twice to {shop.url}" in said
+    assert ("POST /api/orders -> 201, for id" if code == 0 else '"wrong: {\\"password\\": \\"${PASSWORD}') in said
+    assert password not in said
+    assert not shop.orders

@@ -6,5 +6,5 @@ set -euo pipefail
 apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
   prometheus prometheus-alertmanager etcd-server redis-server openssh-server libfaketime \
-  postgresql mariadb-server-core mariadb-client-core rabbitmq-server haproxy memcached
+  postgresql mariadb-server-core mariadb-client-core rabbitmq-server haproxy memcached nginx-light
 command -v docker-compose >/dev/null || apt-get install -y -qq --no-install-recommends docker-compose

@@ -43,7 +43,7 @@ PLATFORM = ("pyproject.toml", "blackstart", "canaries", "chaos", "loadgen", "rep
 """The game days on other systems run with ``cluster/`` taken away."""
 DATABASE = (*PLATFORM, "cluster", "Dockerfile", "playbooks", "tests/plants")
 
-AUDITS = ("chaos/audit", "chaos/commands/compose")
+AUDITS = ("chaos/audit", "chaos/commands/compose", "chaos/journeys")
 PODS = ("chaos/kubernetes", "cluster/gameday/kubernetes")
 TARGET_FILES = ("chaos/systems/external", "chaos/machines/ssh", "loadgen/clients")
 ISOLATION = ("loadgen/isolation",)
@@ -84,9 +84,9 @@ SYSTEMS, HOSTS = "tests/e2e/systems", "tests/integration/hosts"
 PROMISES = tuple(f"{SYSTEMS}/test_{name}.py" for name in ("isolation", "postgresql", "rabbitmq"))
 SELFTEST = "tests/integration/chaos/test_selftest.py"
 ENGINES, RELEASES = "tests/e2e/engines", "tests/e2e/test_releases.py"
-AUDIT, KUBERNETES = "tests/e2e/audit", "tests/kubernetes"
+AUDIT, JOURNEYS, KUBERNETES = "tests/e2e/audit", "tests/e2e/journeys", "tests/kubernetes"
 REAL = ("tests/e2e", "tests/integration")
-IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT)
+IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT, JOURNEYS)
 
 STEPS = (
     Step("servers", ".ci/servers.sh", set_up=True),
@@ -110,6 +110,7 @@ STEPS = (
     ),
     slow("promises", " ".join(PROMISES), using(PLATFORM, TARGET_FILES, ISOLATION), 700),
     slow("audit", f"{AUDIT} -k 'not shop'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
+    slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), SYSTEMS), 400),
     slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),
     slow("killed-controller", SELFTEST, OWN_DAYS, 300),
     Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORING, 250),
@@ -121,7 +122,7 @@ STEPS = (
     slow("engines", ENGINES, OWN_DAYS, 300),
     slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*IN_OTHER_STEPS)}", using(DATABASE, TARGET_FILES), 950),
     slow("latest-release", f"{RELEASES} -k 'local and latest'", OWN_DAYS, 200),
-    # Too long for the budget: only --all runs these.
+    # Each of these takes most of the budget.
     slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", OWN_DAYS, 1800),
     slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", using(DATABASE, TARGET_FILES, PODS), 1800),
     slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 1600),

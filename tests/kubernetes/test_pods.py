@@ -7,11 +7,13 @@ import signal
 from pathlib import Path
 
 import pytest
+import yaml
 
 from chaos.machines.agent.targetops.disks import try_abort
 from reports.rundir.history import read_records
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
+from tests.helpers.servers import shop
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 EXAMPLE = ROOT / "docs/examples/kubernetes"
@@ -215,6 +217,23 @@ class Visitor(HttpUser):
     )
     assert namespace.play(day, TARGETS) == (0, set())
     assert len(list(namespace.folder.glob("runs/2*/history/locust-?.log"))) == 3
+
+
+def test_a_journey_finds_what_a_pod_forgets(namespace, monkeypatch):
+    program = Path(shop.__file__).read_text() + "\nShop(('', 80)).serve_forever()"
+    service, _, deployment = yaml.safe_load_all(WEB)
+    deployment["spec"]["replicas"] = 1
+    # Kubernetes reads $$ as $.
+    deployment["spec"]["template"]["spec"]["containers"][0]["command"] = ["python", "-c", program.replace("$", "$$")]
+    namespace.deploy(yaml.safe_dump_all([service, deployment]), "deployment/web")
+    monkeypatch.setenv("PASSWORD", shop.PASSWORD)
+    namespace.write("shop.yaml", shop.API + "setup: {command: date, service: web}")
+    name_targets(namespace, "nodes: {web: {}}\nload: {journey: shop.yaml, host: 'http://web', settle: 1s}")
+    lost = {"action": "response-lost", "for": 3, "with": {"how": "reset"}}
+    day = playbook(namespace, lost, {"action": "crash", "at": 6, "for": 2}, load={"rate": 5})
+    assert namespace.play(day, TARGETS) == (1, {"journey"})
+    assert {fault["effect"] for fault in namespace.verdict["faults"]} == {"confirmed"}
+    assert "were lost" in namespace.verdict["why"][0]
 
 
 def test_a_cut_holds_through_a_service_until_stop(namespace, web):

@@ -86,7 +86,12 @@ def test_a_change_makes_due_only_the_steps_that_use_its_package():
     everywhere = {"slow-in-process", "platforms"}
     assert due_after_a_change_of("blackstart/sweep/judge.py") == everywhere
     assert due_after_a_change_of("chaos/kubernetes/pods.py") == everywhere | {"kubernetes", "all-kubernetes"}
-    assert due_after_a_change_of("chaos/audit/gaps.py") == everywhere | {"audit", "audit-shop", "external-systems"}
+    assert due_after_a_change_of("chaos/audit/gaps.py") == everywhere | {
+        "audit",
+        "audit-shop",
+        "external-systems",
+        "journeys",
+    }
     of_the_database = due_after_a_change_of("cluster/core/commands.py")
     assert {"days-local", "contract", "all-releases"} <= of_the_database
     assert of_the_database.isdisjoint({"audit", "audit-shop", "promises", "external-systems", "kubernetes"})
@@ -97,6 +102,7 @@ ENTRANCES = {
     "chaos.commands.doctor",
     "chaos.commands.fault",
     "chaos.commands.isolation",
+    "chaos.commands.journey",
     "chaos.commands.operating.environment",
     "chaos.commands.schema",
     "cluster.gameday.commands.explore",

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import socket
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -21,6 +23,7 @@ from blackstart.fault import Spec
 from chaos import cli
 from chaos.faults.network.rules import Filter
 from chaos.faults.registry import faults
+from chaos.machines.agent.hostops import start_time
 from chaos.machines.agent.targetops.inside import in_network, wait_until
 from chaos.machines.errors import RuntimeUnusable
 from chaos.machines.linux import Route
@@ -30,6 +33,7 @@ from chaos.machines.ssh.session import SshHost
 from chaos.systems.external.resolve import find
 from tests.helpers.platform import clients, machines
 from tests.helpers.programs import slow_except, three_times
+from tests.helpers.servers.shop import API, PASSWORD, Shop
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
 DAY = Path(__file__).with_name("day.yaml")
@@ -77,7 +81,10 @@ def settles(lab, before):
 @pytest.mark.parametrize(("kind", "options"), slow_except(FAULTS, ("power-off", {}), ("partition", {})), ids=str)
 def test_each_fault_is_seen_and_goes_with_the_connection(lab, hosts, kind, options):
     before = lab.condition("a")
-    effect = bring_in(hosts, kind, options).verify()
+    fault = bring_in(hosts, kind, options)
+    if faults()[kind].builds_up:
+        lab.ask("a", "GET / HTTP/1.1\r")
+    effect = fault.verify()
     assert effect.state == "confirmed", effect.detail
     hosts.close()
     settles(lab, before)
@@ -340,3 +347,30 @@ def test_the_client_keeps_the_contract(lab, hosts):
         clients.keeps_the_contract(client, lab.nodes["a"].address, lambda: hosts.kill(["a"]))
     finally:
         hosts.start(["a"])
+
+
+@pytest.mark.slow
+def test_a_journey_finds_what_a_host_forgets_while_its_responses_are_disturbed(lab, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("PASSWORD", PASSWORD)
+    (tmp_path / "shop.yaml").write_text(API + "setup: {command: touch /run/set-up, service: a}")
+    targets = lab.targets(tmp_path)
+    load = {"journey": "shop.yaml", "host": "http://{address}:8000", "select": "node=a", "settle": 0.5}
+    targets.write_text(json.dumps(json.loads(targets.read_text()) | {"load": load}))
+    method = [
+        {"action": "http-error", "targets": "a", "for": 2, "with": {"method": "POST", "when": "after"}},
+        {"action": "response-lost", "targets": "a", "at": 4, "for": 2, "with": {"port": 8000, "how": "reset"}},
+    ]
+    day = {"title": "t", "targets": {"a": {"select": "node=a"}}, "method": method, "report": {"before": 2, "after": 2}}
+    (tmp_path / "day.yaml").write_text(json.dumps(day))
+    pid = lab.nodes["a"].pid()
+    with in_network([pid, start_time(pid)], lambda: Shop(("", 8000))) as shop:
+        saved = itertools.count(1)
+        shop.save = lambda note: 10**6 if next(saved) == 5 else shop.store(note)
+        threading.Thread(target=shop.serve_forever, daemon=True).start()
+        code = cli.run(["run", str(tmp_path / "day.yaml"), f"--targets={targets}", f"--out={tmp_path}", "--json"])
+        shop.shutdown()
+    verdict = json.loads(capsys.readouterr().out)
+    (check,) = (check for check in verdict["checks"] if check["name"] == "journey")
+    assert (code, check["found"], check["counts"]["lost"]) == (1, 1, 1), verdict["why"]
+    assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed", "confirmed"]
+    assert lab.shell("a", "ls /run/set-up")

@@ -1,0 +1,14 @@
+x-python: &python
+  image: ${IMAGE}
+  environment: {PYTHONPATH: "/packages:/project", CAREFUL: "${CAREFUL}", C_FORCE_ROOT: "1"}
+  volumes: ["./:/project:ro"]
+  depends_on: [redis]
+services:
+  redis: {image: "${IMAGE}", command: redis-server --protected-mode no}
+  web:
+    <<: *python
+    command: python3 -m waitress --port 8000 invoices:web
+    ports: ["127.0.0.1::8000"]
+  worker:
+    <<: *python
+    command: python3 -m celery -A invoices worker --concurrency 6 --without-mingle --without-gossip -l INFO

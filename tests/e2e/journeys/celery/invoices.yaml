@@ -1,0 +1,3 @@
+write: {post: /invoices, json: {order: "{value}"}, status: 202}
+read: {get: "/invoices/{value}", within: "${WITHIN:-3m}"}
+list: {get: /invoices, items: "@"}

@@ -35,6 +35,7 @@ from reports.phrases import listed
 
 TIMEOUT_S = 10.0
 EXCERPT_CHARACTERS = 300
+TOKEN = re.compile(r"[\w+/=.-]{20,}")
 
 app = typer.Typer(add_completion=False)
 
@@ -155,14 +156,16 @@ def _show_step(file: JourneyFile, request: Request, answer: Answer) -> None:
     if request.capture and answer.status < 400:
         captures = f", for {listed(list(request.capture))}"
     _print(f"  {request.label} -> {answer.status}{captures}")
-    # Only an error's body is shown: that of a login may hold a token.
+    # Only an error's body is shown, and not if it may quote a password in any encoding.
     is_refusal = answer.status >= 400 and answer.status not in (404, 410, *request.status)
-    if is_refusal and answer.text:
-        text = answer.text
-        if answer.json is None:
-            answer.html.strip_tags(["style", "script"])
-            text = answer.html.text(separator=" ")
-        _print(f"    {' '.join(without_secrets(text, file.variables).split())[:EXCERPT_CHARACTERS]}", "dim")
+    if not is_refusal or not answer.text or "${" in request.model_dump_json(exclude={"headers"}):
+        return
+    text = answer.text
+    if answer.json is None:
+        answer.html.strip_tags(["style", "script"])
+        text = answer.html.text(separator=" ")
+    text = TOKEN.sub("...", without_secrets(text, file.variables))
+    _print(f"    {' '.join(text.split())[:EXCERPT_CHARACTERS]}", "dim")
 
 
 def _print(text: str, style: str = "") -> None:

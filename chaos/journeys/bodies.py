@@ -93,7 +93,8 @@ class Body:
         if kind == "object":
             return {name: self._made(field, depth + 1) for name, field in self._needed(schema, depth)}
         if kind == "array":
-            return [self._made(self.flat(schema.get("items", {})), depth + 1)] * min(schema.get("minItems", 1) or 1, 5)
+            items = self.flat(schema.get("items", {}))
+            return [self._made(items, depth + 1) for _ in range(schema.get("minItems") or 1)]
         if kind in ("integer", "number"):
             return _number(schema)
         if kind == "boolean":
@@ -137,6 +138,8 @@ def flat(specification: Specification, written: Any, depth: int = 0) -> Schema:
     schema = specification.resolved(written)
     if not isinstance(schema, dict):
         return {}
+    if id(schema) in specification.flattened:
+        return specification.flattened[id(schema)][1]
     if depth > DEPTH_MAX // 2:
         raise Missing("its schema is nested too deeply")
     alternatives = [*schema.get("oneOf", ()), *schema.get("anyOf", ())]
@@ -146,9 +149,10 @@ def flat(specification: Specification, written: Any, depth: int = 0) -> Schema:
         required = part.get("required") if isinstance(part.get("required"), list) else []
         both = {
             "properties": merged["properties"] | (part.get("properties") or {}),
-            "required": [*merged["required"], *(required or ())],
+            "required": list(dict.fromkeys([*merged["required"], *(required or ())])),
         }
         merged |= {key: value for key, value in part.items() if key not in ("allOf", "oneOf", "anyOf")} | both
+    specification.flattened[id(schema)] = (schema, merged)
     return merged
 
 

@@ -11,10 +11,12 @@ from blackstart.errors import InputError
 from chaos.journeys.draft import Document, Draft
 from chaos.journeys.places import capture_of, items_of, json_path, leaves
 from chaos.journeys.recording import Exchange
-from chaos.journeys.tracing import PASSWORD, Tracer
+from chaos.journeys.tracing import PASSWORD, PASSWORD_IN_TEXT, Tracer
 
 MARKER = re.compile(r"\w{4,}", re.ASCII)
 _ACCESS_TOKEN = re.compile(r"(access_?|auth_?|id_?)?token|jwt|access", re.IGNORECASE)
+CANDIDATES_MAX = 100
+"""Of the requests after the write, so many are considered for the read."""
 _CREATED = (201, 302, 303)
 _HOW_TO_RECORD = "Record with 'Preserve log': sign in, save something that has the marker, open it, and export."
 
@@ -73,8 +75,10 @@ def _is_login(exchange: Exchange, write: Exchange) -> bool:
     if exchange.method == "GET" or exchange.number >= write.number or not exchange.succeeded:
         return False
     if exchange.kind in ("form", "multipart"):
-        return any(PASSWORD.search(name) for name, _ in exchange.payload)
-    return any(steps and PASSWORD.search(str(steps[-1])) for steps, _ in leaves(exchange.payload))
+        fields = exchange.payload
+    else:
+        fields = [(str(steps[-1:]), str(value)) for steps, value in leaves(exchange.payload)]
+    return any(PASSWORD.search(name) or PASSWORD_IN_TEXT.search(value) for name, value in fields)
 
 
 def _place_login(tracer: Tracer, exchanges: Sequence[Exchange], login: Exchange) -> None:
@@ -109,9 +113,13 @@ def _lookups(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange, mar
     later = [exchange for exchange in exchanges if exchange.number > write.number and exchange.method == "GET"]
     # A browser keeps only the bodies of the page that is open, so one without a body may have shown the marker.
     possible = [page for page in later if page.shows(marker) or (page.answer.status == 200 and not page.answer.text)]
-    details = list(filter(None, (_as_detail(page, write, exchanges, marker) for page in possible)))
+    known_before = {exchange.url for exchange in exchanges if exchange.number < write.number}
+    candidates = [page for page in possible if page.url not in known_before][:CANDIDATES_MAX]
+    linking = [page for page in (write, *later) if page.shows(marker)][:CANDIDATES_MAX]
+    details = list(filter(None, (_as_detail(page, write, linking, marker) for page in candidates)))
     details.sort(key=lambda detail: (detail.source is not write, not detail.exchange.shows(marker)))
-    showing = [page for page in later if page.shows(marker) and page not in {detail.exchange for detail in details}]
+    by_id = {detail.exchange for detail in details}
+    showing = [page for page in linking if page is not write and page not in by_id]
     lists = [page for page in showing if items_of(marker, page.answer)]
     # A search needs no paging.
     lists.sort(key=lambda page: not page.asks_for(marker))
@@ -138,10 +146,8 @@ def _lookups(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange, mar
     return document
 
 
-def _as_detail(page: Exchange, write: Exchange, exchanges: Sequence[Exchange], marker: str) -> Detail | None:
+def _as_detail(page: Exchange, write: Exchange, linking: Sequence[Exchange], marker: str) -> Detail | None:
     """The page as a request by an id that the write, or a page after it, has supplied."""
-    if any(earlier.url == page.url for earlier in exchanges if earlier.number < write.number):
-        return None
     parts = [*map(unquote, page.path.split("/")), *(value for _, value in page.query)]
     for part in reversed(parts):
         if not part or marker.lower() in part.lower():
@@ -154,8 +160,8 @@ def _as_detail(page: Exchange, write: Exchange, exchanges: Sequence[Exchange], m
         pattern = _pattern_for(part, page)
         if _leads_to(write.answer.location, write, page):
             return Detail(page, part, write, {"header": "Location", "pattern": pattern})
-        for between in exchanges:
-            if write.number <= between.number < page.number and _links_to(between, page, marker):
+        for between in linking:
+            if between.number < page.number and _links_to(between, page, marker):
                 return Detail(page, part, between, {"html": "a", "containing": "{value}", "pattern": pattern})
     return None
 
@@ -179,7 +185,7 @@ def _leads_to(link: str, origin: Exchange, page: Exchange) -> bool:
 
 
 def _links_to(between: Exchange, page: Exchange, marker: str) -> bool:
-    if not between.shows(marker) or between.answer.json is not None:
+    if between.answer.json is not None:
         return False
     return _leads_to(between.answer.in_html("a", "href", marker) or "", between, page)
 

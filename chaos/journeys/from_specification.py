@@ -65,7 +65,7 @@ class Pair:
     def draft(self, create: Operation) -> Draft:
         setup = self._create_parents(create)
         write, identifier, capture = self._creation(create)
-        if capture and (self.read or self._delete):
+        if capture and self.read:
             write["capture"] = {"id": capture}
         document: Document = {**self._credentials(create), "setup": setup, "write": write}
         listing = self._list()
@@ -77,7 +77,7 @@ class Pair:
             raise Missing("nothing reads what it creates")
         if listing is not None and "items" in listing:
             document["list"] = listing
-        if self._delete is not None:
+        if self._delete is not None and self.read is not None:
             document["delete"] = self._request(self._delete, identifier)
         name = re.sub(r"/\{[^/]*\}", "", create.path)
         return Draft(name, document, [f"Made from {self._specification.name}, for {create.label}."])
@@ -95,7 +95,7 @@ class Pair:
     def _create_parents(self, create: Operation) -> list[Document]:
         """The requests that create what an item belongs to, such as the board of a card. A copy has no data, so an
         example serves only for a parent that cannot be created."""
-        setup = []
+        setup: list[Document] = []
         for parameter in re.finditer(r"/\{([^/{}]+)\}(?=/.)", create.path):
             collection = create.path[: parameter.start()]
             parent = Pair(self._specification, self._base_path, collection, create.path[: parameter.end()])

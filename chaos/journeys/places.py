@@ -15,6 +15,7 @@ from loadgen.journey.answers import Answer
 
 DISTINCTIVE = 8
 """A value of so many characters does not stand somewhere by chance."""
+DEPTH_MAX = 24
 _ID = re.compile(r"(^|[_-])(id|uuid|pk|key|slug|number|code|ref)$|[a-z](Id|ID|Uuid)$")
 _ITEMS = ("tr", "li", "article")
 _NO_ITEM = re.compile(r"messagelist|\b(alert|flash|toast|notice|notification|breadcrumbs?|success)\b", re.IGNORECASE)
@@ -28,6 +29,8 @@ def is_id(name: str) -> bool:
 
 def leaves(value: Any, steps: Steps = ()) -> Iterator[tuple[Steps, Any]]:
     """The texts and numbers within a JSON value, each with the keys and indexes that lead to it."""
+    if len(steps) > DEPTH_MAX:
+        return
     if isinstance(value, dict):
         for key, part in value.items():
             yield from leaves(part, (*steps, key))

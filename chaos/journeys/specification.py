@@ -44,6 +44,8 @@ class Specification:
 
     def __init__(self, path: Path) -> None:
         self.name = path.name
+        self.flattened: dict[int, tuple[Any, Mapping[str, Any]]] = {}
+        """Schemas by their identity, each with its merged form. References let one occur millions of times."""
         self._file = path
         self.document = _parse(read_text(path, FILE_BYTES_MAX), path)
         if not isinstance(self.document, dict) or not isinstance(self.document.get("paths"), dict):
@@ -64,7 +66,10 @@ class Specification:
         """The path of the first server. Its host is never used."""
         with self.reading("servers"):
             first_server = (self.document.get("servers") or [{}])[0]
-            path = str(urlsplit(first_server.get("url", self.document.get("basePath", ""))).path)
+            url = first_server.get("url", self.document.get("basePath", ""))
+            if "://" not in url and not url.startswith("/"):  # api.example.com/v1, or v1
+                url = f"//{url}" if re.match(r"[^/]*\w[.:]\w", url) else "/" + url.removeprefix(".").lstrip("/")
+            path = str(urlsplit(url).path)
         return "" if "{" in path else path.rstrip("/")
 
     def operation(self, method: str, path: str) -> Operation | None:

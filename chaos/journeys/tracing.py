@@ -7,21 +7,30 @@ such a source becomes a variable. Cookies are left out, because a session collec
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+from blackstart.errors import InputError
 from chaos.journeys.draft import Document
-from chaos.journeys.places import DISTINCTIVE, capture_of, is_id, named
+from chaos.journeys.places import DEPTH_MAX, DISTINCTIVE, capture_of, is_id, named
 from chaos.journeys.recording import Exchange, Fields
 from loadgen.journey.file import OF_A_PAGE, OF_A_WRITE
 from loadgen.journey.templates import literal
 
-PASSWORD = re.compile(r"pass(word|wd|phrase|code)|(^|[^a-z])(pass|pwd|pw|pin)($|[^a-z])|secret", re.IGNORECASE)
+PASSWORD = re.compile(
+    r"(?i:pass(word|wd|phrase|code)|secret|(?<![a-z])(pass|pwd|pw|pin)(?![a-z]))|[a-z](Pass|Pwd|Pin)(?![a-z])"
+)
+PASSWORD_IN_TEXT = re.compile(r"""(?i)(\bpass(?:word|wd)?["']?\s*(?:[:=]\s*["']|>))([^"'<$][^"'<]*)""")
+"""As in a query of GraphQL, or in XML."""
 SOURCES_MAX = 200
 """How far back a value is traced."""
 _FORGERY_TOKEN = re.compile(r"[cx]srf|authenticity|verification.?token|nonce|^_token$", re.IGNORECASE)
-_CREDENTIAL = re.compile(r"token|auth(?!or)|authorization|api.?key|session|credential|signature|^otp$", re.IGNORECASE)
+_CREDENTIAL = re.compile(
+    r"token|auth(?!or)|authorization|(api|subscription|access).?key|^key$|session|credential|signature|^otp$",
+    re.IGNORECASE,
+)
+_REFERENCE = re.compile(r"(?i)(id|slug|ref)$")
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 _OPAQUE = re.compile(r"(?=.*\d)[\w+/.=-]{24,}", re.ASCII)
 _BROWSERS_OWN = re.compile(
@@ -77,6 +86,8 @@ class Tracer:
             request["headers"] = headers
         if exchange.kind in ("form", "multipart"):
             request[exchange.kind] = self._fields(exchange.payload, exchange, section)
+        elif _depth_of(exchange.payload) > DEPTH_MAX:
+            raise InputError(f"log.entries[{exchange.number}]: its body is nested deeper than {DEPTH_MAX} levels")
         elif exchange.kind:
             request[exchange.kind] = self._json("", exchange.payload, exchange, section)
         if exchange.method != "GET":
@@ -122,7 +133,7 @@ class Tracer:
             elif name == "content-type":
                 template = exchange.kind in ("json", "text") and value != "application/json" and literal(value)
             elif name == "authorization":
-                scheme, space, credential = value.rpartition(" ")
+                scheme, space, credential = value.partition(" ") if " " in value else ("", "", value)
                 template = literal(scheme + space) + self._template("token", credential, exchange, "login")
             elif not _BROWSERS_OWN.match(name):
                 template = self._template(name, value, exchange, section)
@@ -132,6 +143,9 @@ class Tracer:
 
     def _template(self, name: str, value: str, exchange: Exchange, section: str) -> str:
         """What to send in place of a field's recorded value."""
+        if inside := PASSWORD_IN_TEXT.search(value):
+            rest = self._template("", value[inside.end() :], exchange, section)
+            return self._with_value(value[: inside.start(2)]) + self._variable("password", inside[2]) + rest
         if not value or self._has_marker(value):
             return self._with_value(value)
         if value in self._variables or PASSWORD.search(name):
@@ -149,7 +163,7 @@ class Tracer:
             return assumed
         if exchange is self._write and (_UUID.fullmatch(value) or "idempotency" in name.lower()):
             return self.known.setdefault(value, self._made_up(value))
-        if (is_token and len(value) >= DISTINCTIVE) or (is_opaque and not is_id(name)):
+        if (is_token and len(value) >= DISTINCTIVE) or (is_opaque and not _REFERENCE.search(name)):
             return self._variable(name, value)
         return literal(value)
 
@@ -205,6 +219,17 @@ class Tracer:
 
     def _with_value(self, text: str) -> str:
         return "{value}".join(map(literal, re.split(re.escape(self._marker), text, flags=re.IGNORECASE)))
+
+
+def _depth_of(value: Any) -> int:
+    depth, level = 0, [value]
+    while level := [part for outer in level if isinstance(outer, dict | list) for part in _parts_of(outer)]:
+        depth += 1
+    return depth
+
+
+def _parts_of(value: dict[str, Any] | list[Any]) -> Iterable[Any]:
+    return value.values() if isinstance(value, dict) else value
 
 
 def _unused(stem: str, taken: set[str]) -> str:

@@ -126,8 +126,8 @@ class Answer:
             return element.attributes.get(name)
         return None
 
-    def items(self, where: str | None) -> list[Item]:
-        """The items of a list; without ``where``, the body is the only one."""
+    def items(self, where: str | None, *, of_a_list: bool = False) -> list[Item]:
+        """What ``where`` selects; without it, the body is the only item."""
         if where is None:
             return [Item.of(self.text)]
         if self.json is None:
@@ -135,7 +135,9 @@ class Answer:
         found = self._search(where)
         if found is None:
             return []
-        if not isinstance(found, list):
+        if isinstance(found, dict) and of_a_list:  # an envelope, such as {"orders": [...], "total": 7}
+            found = [item for field in found.values() if isinstance(field, list) for item in field]
+        elif not isinstance(found, list):
             found = [found]
         return [Item.of(json.dumps(item)) for item in found]
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import itertools
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
@@ -12,7 +14,7 @@ from loadgen.journey.file import JourneyFile, Lookup
 from loadgen.journey.session import Listener, Names, Session, SessionLost
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
-from loadgen.workloads.journey import Terms, Written, ids_of, values_in
+from loadgen.workloads.journey import Terms, Written, has_several_writes, ids_of, values_in
 
 PAGES_MAX = 10_000
 ABSENT = (404, 410)
@@ -57,7 +59,11 @@ class JourneyClient(Client):
     def invoke(self, operation: Invocation) -> object:
         """A write returns what it has captured; a read or a list, how many items show each value that it has met."""
         written: Written = operation.value
-        names: Names = {"value": operation.key, **ids_of(written.value), **written.details}
+        names: Names = {"value": operation.key, **ids_of(written.value)}
+        for name, captured in written.details.items():
+            # A control must differ wherever the value stands, as in a captured URL, or an echo would go unnoticed.
+            is_affected = isinstance(captured, str) and operation.key not in ("", written.value)
+            names[name] = re.sub(written.value, operation.key, captured, flags=re.I) if is_affected else captured
         writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
         if operation.function == "write":
             return _write(writer, names)
@@ -65,14 +71,10 @@ class JourneyClient(Client):
             writer.sign_in()
             writer.play(writer.journey.delete, names)
             return None
-        lookup = reader.journey.read if operation.function == "read" else reader.journey.list_
-        assert lookup is not None
-        # One sighting is enough for a read.
-        wanted = operation.key if operation.function == "read" else ""
         try:
-            return _count(reader, lookup, names, wanted)
+            return _look(reader, operation, names)
         except SessionLost:
-            return _count(reader, lookup, names, wanted)
+            return _look(reader, operation, names)
 
 
 def _write(session: Session, names: Names) -> Names:
@@ -89,25 +91,64 @@ def _write(session: Session, names: Names) -> Names:
     return {name: names[name] for name in sorted(journey.kept_names())}
 
 
-def _count(session: Session, lookup: Lookup, names: Names, wanted: str) -> Counter[str]:
-    """How many items show each value, on all pages or up to the one with ``wanted``."""
+def _look(session: Session, operation: Invocation, names: Names) -> Counter[str]:
+    lookup = session.journey.read if operation.function == "read" else session.journey.list_
+    assert lookup is not None
     session.sign_in()
-    counts: Counter[str] = Counter()
-    on_earlier_pages: set[bytes] = set()
     try:
-        for items in _pages(session, lookup, names):
-            # An item is on two pages if it is pinned, or if their order is not stable. That is no duplicate.
-            new = [item for item in items if item.digest not in on_earlier_pages]
-            for item in new:
-                on_earlier_pages.add(item.digest)
-                counts.update(values_in(item.text))
-            if not new or wanted in counts:
-                break
+        pages = _new_items(_pages(session, lookup, names))
+        return _find(pages, operation.key) if operation.function == "read" else _count(pages)
     except Unreadable as error:
         raise Failed(f"{lookup.label}: {error}") from None
     except Failed as error:
         raise type(error)(f"{lookup.label}: {error}") from None
-    return counts
+
+
+class _Page(NamedTuple):
+    new: list[Item]
+    repeated: list[Item]
+    """Those that an earlier page had too."""
+
+
+def _new_items(pages: Iterator[list[Item]]) -> Iterator[_Page]:
+    """The pages up to one that has nothing new: some applications repeat their last page for any higher number."""
+    known: set[bytes] = set()
+    for items in pages:
+        page = _Page([], [])
+        for item in items:
+            (page.repeated if item.digest in known else page.new).append(item)
+        if not page.new:
+            return
+        known.update(item.digest for item in items)
+        yield page
+
+
+def _find(pages: Iterator[_Page], wanted: str) -> Counter[str]:
+    """The values on all pages, or up to the one that has ``wanted``."""
+    found: set[str] = set()
+    for page in pages:
+        for item in page.new:
+            found |= values_in(item.text)
+        if wanted in found:
+            break
+    return Counter(found)
+
+
+def _count(pages: Iterator[_Page]) -> Counter[str]:
+    """How many items show each value. One whose copies cannot be counted is left out, and so stays untested."""
+    counts: Counter[str] = Counter()
+    doubtful: set[str] = set()
+    has_groups = False
+    for page in pages:
+        for item in page.new:
+            values = values_in(item.text)
+            counts.update(values)
+            has_groups |= has_several_writes(values)
+        for item in page.repeated:  # a copy without an id; or the item is pinned, or the order is not stable
+            doubtful |= values_in(item.text)
+    if has_groups:  # the items are whole groups of rows, within which copies go unseen
+        doubtful.update(counts)
+    return Counter({value: copies for value, copies in counts.items() if copies > 1 or value not in doubtful})
 
 
 def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item]]:
@@ -123,7 +164,7 @@ def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item
         if _is_absent(session, lookup, answer, is_past_the_end=is_counted and page > 1):
             return
         session.require_success(lookup, answer, position, redirect_succeeds=False)
-        items = answer.items(lookup.items)
+        items = answer.items(lookup.items, of_a_list=lookup is session.journey.list_)
         _refuse_login_page(session, answer, items)
         yield items
         offset += len(items)

@@ -101,7 +101,7 @@ class JourneyDriver:
                 try:
                     proved.captured[source], failures = send_setup(file, self._site)
                     proved.setup_failures += failures
-                    proofs.append(Proof(self.visitor(ledger), terms_of(source, file)))
+                    proofs.append(Proof(self.visitor(ledger), source, file))
                     proofs[-1].run()
                 except Unproven as why:
                     proved.problem = f"the journey {source} does not prove itself: {why}"

@@ -242,8 +242,10 @@ def _problems_of(journey: Journey) -> Problems:
         yield ("write",), "no request sends the unique value: put '{value}', in quotation marks, into its body"
     if journey.list_ and journey.list_.items is None:
         yield ("list",), "'items' is required, to tell two items from one that shows its value twice"
-    if journey.delete and not any(map(journey.names_the_write, journey.delete)):
-        yield ("delete",), "it could delete more than one write: use {value}, or a value that the write captures"
+    # The final read vouches only for the id that it has used. After a loss, another may be somebody else's.
+    vouched = {*OF_A_WRITE, *(journey.read.sent_names() & journey.captured_by_write())}
+    if journey.delete and all(vouched.isdisjoint(request.sent_names()) for request in journey.delete):
+        yield ("delete",), "it could delete something else: find its target by {value}, or by the id that the read uses"
     for number, step in enumerate(journey.setup[1:], 1):
         if step.command and not journey.setup[number - 1].command:
             yield ("setup", number), "commands run before all requests, so write them first"

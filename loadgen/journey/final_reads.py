@@ -7,9 +7,10 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from queue import LifoQueue
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from blackstart.workload import Completion
+from loadgen.journey.read_back import witnessed_read
 from loadgen.journey.site import Failed
 from loadgen.journey.visitor import Visitor
 from loadgen.workloads.journey import Written
@@ -20,11 +21,17 @@ VISITORS = 4
 PAUSES_S = (1.0, 5.0)
 """Between two rounds, at first and at most."""
 PROGRESS_S = 15.0
-TRUNCATED = "the page shows only some of the values: give it 'next', or read each value by itself"
+CROWDING_WRITES = 20
+"""If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
 
 T = TypeVar("T")
 Sightings = dict[str, bool | None]
 """By value, whether a read has shown it; None if the read has failed."""
+
+
+class Miss(NamedTuple):
+    began_ns: int
+    saw_others: bool
 
 
 class FinalReads:
@@ -52,14 +59,17 @@ class FinalReads:
             self._visitors.put(new_visitor())
         self._ledger = self._visitors.queue[0].ledger
         self._answered_s = self._said_s = boot_s()
-        self._held_back: dict[str, int] = {}
-        """The values that a shared page has lacked, and when it was read."""
+        self._witness: Written | None = None
+        self._on_shared_page: set[str] = set()
+        self._held_back: dict[str, Miss] = {}
+        """By value, a miss that is recorded only once the read is known to have worked."""
 
     def run(self) -> None:
         self._await(self.acknowledged)
-        if self._needs_new_write():
-            self._write_once_more()
+        if self._held_back:
+            self._settle_misses()
         if self._terms.listed:
+            self._await_background_work()
             self._count_copies()
         if self._terms.deleted:
             self._delete()
@@ -90,20 +100,43 @@ class FinalReads:
     def _read(self, writes: Sequence[Written]) -> Sightings:
         if "read" in self._terms.shared:
             return self._read_shared_page(writes)
-        return self._for_each(writes, Visitor.read, "reading")
+        return self._for_each(writes, self._read_one, "reading")
+
+    def _read_one(self, visitor: Visitor, written: Written) -> bool:
+        if self._witness is not None:
+            shown = witnessed_read(visitor, written, self._witness)
+            if shown is None:
+                raise Failed
+            self._held_back.pop(written.value, None)
+            return shown
+        began_ns = boot_ns()
+        try:
+            shown = written.value in visitor.look("read", written, written.value)
+        except Failed as error:
+            self._ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
+            raise
+        self._note(written, shown, Miss(began_ns, saw_others=False))
+        return shown
 
     def _read_shared_page(self, writes: Sequence[Written]) -> Sightings:
         began_ns = boot_ns()
         counts = self._look_once("read", writes)
         if counts is None:
             return dict.fromkeys(written.value for written in writes)
+        self._on_shared_page = set(counts)
         for written in writes:
-            if written.value in counts:
-                self._held_back.pop(written.value, None)
-                self._ledger.looked("read", written.value, began_ns, Completion("ok", 1))
-            else:
-                self._held_back[written.value] = began_ns
+            self._note(written, written.value in counts, Miss(began_ns, saw_others=bool(counts)))
         return {written.value: written.value in counts for written in writes}
+
+    def _note(self, written: Written, shown: bool, read: Miss) -> None:
+        if not shown:
+            self._held_back[written.value] = read
+            return
+        earlier = self._held_back.pop(written.value, None)
+        if earlier is not None and earlier.saw_others:  # it may have come late
+            self._ledger.looked("read", written.value, earlier.began_ns, Completion("ok", 0))
+        self._ledger.looked("read", written.value, read.began_ns, Completion("ok", 1))
+        self._witness = written
 
     def _look_once(self, function: str, writes: Sequence[Written]) -> Mapping[str, int] | None:
         """What a page shows that all writes share. None if it cannot be read, which is recorded for one of them."""
@@ -114,24 +147,37 @@ class FinalReads:
             self._ledger.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
             return None
 
-    def _needs_new_write(self) -> bool:
-        """Whether what is missing may be the fault of the read, and not of the application."""
-        outcomes = set(self.sightings.values())
-        return False in outcomes and (True not in outcomes or "read" in self._terms.shared)
+    def _settle_misses(self) -> None:
+        """Record the misses that were held back, after new writes have shown that the read works."""
+        is_shared = "read" in self._terms.shared
+        seen_before = set(self._on_shared_page)
+        new = []
+        if is_shared or self._witness is None:
+            with suppress(Failed):
+                for _ in range(CROWDING_WRITES if is_shared else 1):
+                    new.append(self._visitors.queue[-1].write(self._terms))
+        self._writes += new
+        self._await(new)
+        outcome = Completion("ok", 0)
+        if is_shared and (problem := self._why_not_whole(seen_before, new)):
+            outcome = Completion("fail", error=problem)
+        for value, miss in self._held_back.items():
+            self._ledger.looked("read", value, miss.began_ns, outcome)
 
-    def _write_once_more(self) -> None:
-        """Show that the read works: it finds a new value, which pushes no other off a shared page."""
-        seen_before = {value for value, shown in self.sightings.items() if shown}
-        verdict = Completion("fail", error="the page lacks values, and a new one could not be written to test it")
-        with suppress(Failed):
-            new = self._visitors.queue[-1].write(self._terms)
-            self._writes.append(new)
-            self._await([new])
-            if "read" in self._terms.shared and (counts := self._look_once("read", [new])) is not None:
-                is_whole = {new.value, *seen_before} <= counts.keys()
-                verdict = Completion("ok", 0) if is_whole else Completion("fail", error=TRUNCATED)
-        for value, began_ns in self._held_back.items():
-            self._ledger.looked("read", value, began_ns, verdict)
+    def _why_not_whole(self, seen_before: set[str], new: Sequence[Written]) -> str:
+        counts = self._look_once("read", self._writes)
+        if counts is None or len(new) < CROWDING_WRITES:
+            return "the page lacks values, and could not be tested with new ones"
+        if seen_before.union(written.value for written in new) <= counts.keys():
+            return ""
+        return "the page shows only some of the values: give it 'next', or read each value by itself"
+
+    def _await_background_work(self) -> None:
+        """A job that is delivered again makes its second copy long after the first."""
+        due_s = max((written.due_s for written in self.acknowledged), default=0.0)
+        while (left_s := due_s - boot_s()) > 0:
+            self._progress(f"waiting {span(left_s)} for second copies, as long as 'within' allows the work to take")
+            time.sleep(min(left_s, PAUSES_S[0]))
 
     def _count_copies(self) -> None:
         give_up_s = boot_s() + self._patience_s

@@ -6,12 +6,13 @@ import shlex
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from loadgen.journey.file import JourneyFile
+from loadgen.journey.client import terms_of
+from loadgen.journey.file import OF_A_WRITE, JourneyFile
 from loadgen.journey.session import Listener, Names, Session
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Scope, without_secrets
 from loadgen.journey.visitor import Ledger, Visitor
-from loadgen.workloads.journey import Terms, Written, ids_of
+from loadgen.workloads.journey import Written, ids_of
 from reports.rundir.clock import boot_s
 
 COMMAND_S = 120.0
@@ -70,10 +71,13 @@ def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: No
 class Proof:
     """Two writes and their reads. ``say`` hears of each fact that is established."""
 
-    def __init__(self, visitor: Visitor, terms: Terms, say: Callable[[str], None] = lambda _: None) -> None:
+    def __init__(
+        self, visitor: Visitor, source: str, file: JourneyFile, say: Callable[[str], None] = lambda _: None
+    ) -> None:
         self.written: list[Written] = []
         self._visitor = visitor
-        self._terms = terms
+        self._terms = terms_of(source, file)
+        self._read_names = file.journey.read.sent_names()
         self._say = say
 
     def run(self) -> None:
@@ -90,6 +94,7 @@ class Proof:
             if not self._visitor.read(first):
                 raise Unproven("a second write hides the first: each write must create something of its own")
             self._say("the first value is still there")
+            self._refuse_disguised_list()
             if self._terms.listed:
                 self._count()
         except Failed as error:
@@ -136,6 +141,15 @@ class Proof:
         if self._visitor.read(written, other):
             hint = "Say with 'items' where in the response the results are."
             raise Unproven(f"{self._terms.read} shows a value that was never written, as an echo of its query. {hint}")
+
+    def _refuse_disguised_list(self) -> None:
+        """A page that all writes share may show only the latest, and the final reads must know to test that."""
+        if "read" in self._terms.shared or not self._read_names.isdisjoint(OF_A_WRITE):
+            return
+        first, second = self.written
+        if all(first.details.get(name) == second.details.get(name) for name in self._read_names):
+            hint = "Capture that in the setup or the login, or read by {value} or by an id."
+            raise Unproven(f"what {self._terms.read} takes from the write is the same for each write. {hint}")
 
     def _count(self) -> None:
         """A list that is too short is no reason to refuse the journey: the verdict says what it has left untested."""

@@ -19,6 +19,27 @@ PAUSE_MIN_S = 0.25
 BLIND = "it shows no value at all"
 
 
+def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) -> bool | None:
+    """Read a write and record the result; None if the read has failed.
+
+    A proxy says "not found" of everything while its application is down. So a miss counts as a failure unless the
+    ``witness``, a write that has been seen, is found right after it; and then the read is repeated, in case the
+    outage has ended in between.
+    """
+    began_ns = boot_ns()
+    try:
+        shown = written.value in visitor.look("read", written, written.value)
+        if not shown and witness is not None:
+            if witness.value not in visitor.look("read", witness, witness.value):
+                raise Failed(BLIND)
+            shown = written.value in visitor.look("read", written, written.value)
+    except Failed as error:
+        visitor.ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
+        return None
+    visitor.ledger.looked("read", written.value, began_ns, Completion("ok", int(shown)))
+    return shown
+
+
 class ReadBack:
     """The writes that have not been seen yet. Thread-safe."""
 
@@ -32,28 +53,14 @@ class ReadBack:
 
     def read(self, visitor: Visitor, written: Written) -> None:
         """Read a write now, and later again if it may still appear."""
-        began_ns = boot_ns()
-        is_due = began_ns / 1e9 >= written.due_s
-        try:
-            shown = written.value in visitor.look("read", written, written.value)
-            if is_due and not shown:
-                self._require_sight(visitor, written)
-            completion = Completion("ok", int(shown))
-        except Failed as error:
-            shown = False
-            completion = Completion("fail", error=str(error))
-        visitor.ledger.looked("read", written.value, began_ns, completion)
-        if shown:
+        is_due = boot_s() >= written.due_s
+        # A miss before that time counts for nothing anyway.
+        witness = self._witnesses.get(written.terms.source) if is_due else None
+        if witnessed_read(visitor, written, witness):
             self._note_sighting(visitor, written)
         elif not is_due:
             age_s = boot_s() - written.due_s + written.terms.within_s
             self.add(written, min(written.due_s, boot_s() + max(PAUSE_MIN_S, age_s)))
-
-    def _require_sight(self, visitor: Visitor, missing: Written) -> None:
-        """A proxy says "not found" of everything while its application is down. That is a read that fails."""
-        witness = self._witnesses.get(missing.terms.source)
-        if witness is not None and witness.value not in visitor.look("read", witness, witness.value):
-            raise Failed(BLIND)
 
     def _note_sighting(self, visitor: Visitor, written: Written) -> None:
         source = written.terms.source

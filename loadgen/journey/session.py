@@ -43,6 +43,7 @@ class Session:
         self._cookies: dict[str, str] = {}
         self._names: Names = dict(given)
         self._signed_in = False
+        self._login_paths = {step.url.partition("?")[0] for step in self.journey.login if step.method != "GET"}
 
     def sign_in(self) -> None:
         """Log in, unless that is done."""
@@ -79,6 +80,8 @@ class Session:
             self._keep_cookies(answer)
             location = answer.location = answer.location or location
             self._listener(request, answer)
+            if not self._signed_in and self.journey.login and answer.asks_for_password():
+                self._login_paths.add(urlsplit(answer.url).path)
             if self._is_signed_out(request, answer):
                 self.lose()
                 raise SessionLost(f"HTTP {answer.status}, which asks for a login")
@@ -143,8 +146,7 @@ class Session:
         path = urlsplit(self.site.at_home(answer.location, answer.url)).path
         if path in ("/", urlsplit(answer.url).path):
             return False
-        forms = {step.url.partition("?")[0] for step in self.journey.login if step.method != "GET"}
-        return path in forms or _LOGIN_PAGE.search(path) is not None
+        return path in self._login_paths or _LOGIN_PAGE.search(path) is not None
 
     def _scope(self, names: Names) -> Scope:
         return Scope({"host": self.site.origin(), **self._names, **names}, self._variables)

@@ -5,9 +5,11 @@ Both are put in by one pass, so what is put in is never read as a template again
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
+from urllib.parse import quote, quote_plus
 
 from blackstart._shared.documents.variables import Variables
 
@@ -70,9 +72,10 @@ def literal(text: str) -> str:
 
 
 def without_secrets(text: str, variables: Mapping[str, str]) -> str:
-    """Replace the values of variables by their names."""
+    """Replace the values of variables by their names, also where they are encoded."""
     # The longest first, because it may contain a shorter one.
     for name, value in sorted(variables.items(), key=lambda variable: -len(variable[1])):
         if len(value) >= SECRET_LENGTH_MIN:
-            text = text.replace(value, f"${{{name}}}")
+            for spelling in (value, json.dumps(value)[1:-1], quote(value, safe=""), quote_plus(value)):
+                text = text.replace(spelling, f"${{{name}}}")
     return text

@@ -44,7 +44,7 @@ class Trial:
         source = self.terms.source
         client = JourneyClient({source: self._file}, self._site, {source: captured}, self._listener)
         self.visitor = Visitor(client, Ledger(None))
-        proof = Proof(self.visitor, self.terms, self._say)
+        proof = Proof(self.visitor, source, self._file, self._say)
         try:
             proof.run()
         finally:

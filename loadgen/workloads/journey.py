@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import secrets
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from random import Random
 from typing import Any, ClassVar, NamedTuple
 
@@ -63,6 +63,11 @@ class Written(NamedTuple):
 
 def values_in(text: str) -> set[str]:
     return {value.lower() for value in _VALUE.findall(text)}
+
+
+def has_several_writes(values: Set[str]) -> bool:
+    """Whether two values come from one process. An item may well show that of its parent, which the setup made."""
+    return len({value[:-10] for value in values}) < len(values)
 
 
 def ids_of(value: str) -> dict[str, str | int]:

@@ -26,7 +26,7 @@ delete: {delete: "/api/orders/{id}"}
 """
 FORMS = """
 login:
-  - {get: /login, capture: {csrf: {html: "input[name=csrf]"}}}
+  - {get: /start, capture: {csrf: {html: "input[name=csrf]"}}}
   - {post: /login, form: {password: "${PASSWORD}", csrf: "{csrf}"}}
 write:
   - {get: /new, capture: {fresh: {html: "input[name=csrf]"}}}
@@ -46,6 +46,7 @@ class Shop(ThreadingHTTPServer):
         self.status = 0
         """Of every answer, if it is set."""
         self.save = self.store
+        self.after_request = lambda: None
         self.lock = threading.RLock()
 
     def server_bind(self):
@@ -83,6 +84,7 @@ class Handler(BaseHTTPRequestHandler):
                 body, headers = json.dumps(value), {"Content-Type": "application/json"}
             else:
                 status, body, headers = self.page(url.path)
+            self.server.after_request()
         self.send_response(status)
         for name, value in ({"Content-Type": "text/html"} | headers).items():
             self.send_header(name, value)
@@ -114,7 +116,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def page(self, path):
         shop, form = self.server, dict(parse_qsl(self.body))
-        if self.command == "GET" and path == "/login":
+        if self.command == "GET" and path == "/start":
             return self.form("<input type=password name=password>")
         if self.command == "POST" and form.get("csrf") != self.cookies.get("csrf", "none"):
             return 403, "forged", {}
@@ -122,7 +124,7 @@ class Handler(BaseHTTPRequestHandler):
             session = shop.sign_in(form["password"])
             return 303, "", {"Location": "/", "Set-Cookie": f"session={session}; Secure; Domain=shop.invalid"}
         if self.cookies.get("session") not in shop.sessions:
-            return 303, "", {"Location": f"https://shop.invalid/login?next={path}"}
+            return 303, "", {"Location": f"https://shop.invalid/start?next={path}"}
         if self.command == "POST":
             number = shop.save(form["note"])
             return 303, "", {"Location": f"/orders/{number}", "Set-Cookie": f"saved={form['note']}"}

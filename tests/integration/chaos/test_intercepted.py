@@ -127,9 +127,11 @@ def test_a_new_tls_connection_finishes_its_handshake_first(network, version, tmp
     _, serving = certificate(tmp_path)
     serving.maximum_version = version
     network.serve(443, serving)
-    network.inject(ResponseLost, how="reset", port=443)
+    fault = network.inject(ResponseLost, how="reset", port=443)
+    connection = network.connect(443, ssl._create_unverified_context())
+    assert fault.verify().state == "not-confirmed", "a handshake is no request"
     with pytest.raises((ConnectionResetError, ssl.SSLEOFError)):
-        post(network.connect(443, ssl._create_unverified_context()), "/secret")
+        post(connection, "/secret")
     assert post(network.connect(), "/other-port") == 201
     assert network.done == [("/secret", 1), ("/other-port", 1)]
 
@@ -153,6 +155,15 @@ def test_a_delay_leaves_the_answer_and_the_connection_as_they_are(network, when)
         assert post(connection) == 201
         assert time.monotonic() - began >= 0.4
     assert len(network.done) == 2
+
+
+def test_a_status_that_is_still_delayed_at_the_end_is_sent_then(network):
+    fault = network.inject(HttpError, status=502, delay="5m", when="after")
+    connection = network.connect()
+    connection.request("POST", "/orders", b"x")
+    assert fault.verify().state == "confirmed"
+    fault.heal()
+    assert connection.getresponse().status == 502
 
 
 def test_without_a_request_that_it_applies_to_it_is_not_confirmed(network):

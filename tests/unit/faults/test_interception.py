@@ -51,6 +51,10 @@ def test_a_login_passes_and_the_first_request_after_it_does_not(protocol):
     assert conversation.interceptor.counts == {"seen": 1, "hit": 1}
 
 
+def test_a_goodbye_is_no_request():
+    assert Conversation().is_answered(b"X\0\0\0\4")
+
+
 def test_an_unknown_login_can_be_skipped():
     conversation = Conversation(skip=2)
     assert [conversation.is_answered(b"hello") for _ in range(3)] == [True, True, False]

@@ -48,7 +48,7 @@ def of_forms(with_bodies):
 
     found = "<p class=flash>Saved zebra4711</p><h1>Results for zebra4711</h1><ul id=orders><li><a>zebra4711</a></ul>"
     return [
-        entry("GET", "/login", body=form(CSRF)),
+        entry("GET", "/start", body=form(CSRF)),
         entry("POST", "/login", 303, sends=f"password=hunter2&csrf={CSRF}", answers={"Location": "/"}),
         entry("GET", "/new", body=form(LATER_CSRF)),
         entry("POST", "/new", 303, sends=f"note=zebra4711&csrf={LATER_CSRF}", headers={"Referer": f"{HOST}/new"}),
@@ -113,6 +113,21 @@ def test_what_a_page_makes_up_is_made_up_again_and_a_credential_without_a_source
     assert (write["put"], journey["read"]["get"], write["json"]["board"]) == ("/cards/{uuid}", "/cards/{uuid}", board)
     assert write["headers"] == {"X-Api-Key": "${APP_API_KEY}", "Idempotency-Key": "{uuid}"}
     assert journey["headers"] == {"Cookie": "${APP_COOKIE}"}
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        {"url": "/in", "sends": {"userPass": "hunter2"}},
+        {"url": "/graphql", "sends": {"query": 'mutation { login(user: "a", password: "hunter2") { token } }'}},
+        {"url": "/in?key=hunter2hunter2", "sends": {"password": "x"}},
+        {"url": "/in", "sends": {"pw": "x"}, "headers": {"Authorization": 'Token token="hunter2", user="a"'}},
+    ],
+)
+def test_a_secret_becomes_a_variable_wherever_it_stands(make, tmp_path, request_):
+    assert make([entry("POST", **request_), *of_forms(True)[2:]]) == 0
+    text = (tmp_path / "shop.journey.yaml").read_text()
+    assert ("login:" in text, "hunter2" in text) == (True, False)
 
 
 @pytest.mark.parametrize(

@@ -129,9 +129,11 @@ def test_a_list_that_shows_only_the_latest_loses_nothing_and_says_what_it_left_u
     assert "the list lacks 2" in day.result.why
 
 
-def test_a_read_that_shows_only_the_latest_proves_no_loss(begin):
+def test_a_read_that_shows_only_the_latest_proves_no_loss(begin, shop):
     day = begin(LATEST)
     day.write(3)
+    shop.store("somebody else's order, which is the next to leave the page")
+    day.write(2)
     assert day.check()[0] == "unknown"
     assert "shows only some of the values" in day.result.why
 
@@ -153,6 +155,51 @@ def test_work_in_the_background(begin, shop, within, finished, fate):
         shop.store(waiting.value)
     result, counts = day.check()
     assert (result, counts[fate], counts.get("lost")) == ("failed", 1, None)
+
+
+def test_a_value_that_reaches_a_shared_page_only_during_the_final_reads_is_late(begin, shop):
+    day = begin(LATEST.replace("/api/latest", "/api/orders"))
+    shop.save = lambda note: 99
+    late = day.write(read=False)
+    reads = len(shop.requests)
+    shop.after_request = lambda: len(shop.requests) == reads + 2 and shop.store(late.value)
+    assert day.check()[1].get("read-late") == 1
+
+
+def test_a_second_copy_is_awaited_for_as_long_as_the_work_may_take(begin, shop):
+    day = begin(API.replace('orders/{id}"}\nlist', 'orders/{id}", within: 1500ms}\nlist'))
+    threading.Timer(0.3, shop.store, [day.write().value]).start()
+    assert day.check() == ("failed", {"duplicated": 1})
+
+
+@pytest.mark.parametrize(
+    ("items", "counts"),
+    [('"@"', {"duplicated": 1}), ('"[results]"', {"not-listed": 4}), ("'results[].note'", {"duplicated": 1})],
+)
+def test_items_that_hold_several_writes_are_never_taken_for_one_copy(begin, shop, items, counts):
+    day = begin(API.replace("items: results", f"items: {items}"))
+    day.write()
+    shop.store(day.write().value)
+    assert day.check()[1] == counts
+
+
+def test_equal_items_on_two_pages_are_untested(begin, shop):
+    day = begin(API.replace("items: results", "items: 'results[].note'"))
+    shop.store(day.write().value)
+    day.write()
+    assert day.check() == ("ok", {"not-listed": 1})
+
+
+def test_a_proxy_that_finds_nothing_when_the_final_reads_begin_makes_no_write_late(begin, shop):
+    day = begin()
+    day.write(8)
+    reads = len(shop.requests)
+
+    def fail_for_a_while():
+        shop.status = 404 if reads < len(shop.requests) < reads + 8 else 0
+
+    shop.after_request = fail_for_a_while
+    assert day.check() == ("ok", {})
 
 
 def test_the_final_read_waits_for_work_that_still_has_time(begin, shop):
@@ -218,6 +265,18 @@ def overwrite(shop, note):
         (FORMS.replace('{value}}, items: "#orders li"', "x}"), lambda shop, note: 1, "does not show a value"),
         (FORMS.replace(", status: 303", ""), None, "if a redirect acknowledges it"),
         (FORMS.replace("${PASSWORD}", "wrong"), None, "asks for a login"),
+        (
+            FORMS.replace(", status: 303", ", status: 303, capture: {v: {cookie: saved}}").replace(
+                '{value}}, items: "#orders li"', "{v}}"
+            ),
+            None,
+            "as an echo",
+        ),
+        (
+            LATEST.replace("latest", '"latest?{id}"').replace('/api/"', '"/api/'),
+            lambda shop, note: shop.store(note) and 1,
+            "is the same for each write",
+        ),
         (API, overwrite, "a second write hides the first"),
         (API, lambda shop, note: shop.store(note) and shop.store(note), "shows one write 2 times"),
         (API, lambda shop, note: threading.Timer(0.1, shop.store, [note]).start() or 1, "raise the read's 'within'"),
@@ -251,6 +310,6 @@ def test_try_names_the_system_shows_each_step_and_hides_the_password(
     assert cli.run(["journey", "--try", str(tmp_path / "shop.yaml"), "--url", shop.url]) == code
     said = "".join(capsys.readouterr())
     assert f"This writes twice to {shop.url}" in said
-    assert ("POST /api/orders -> 201, for id" if code == 0 else '"wrong: {\\"password\\": \\"${PASSWORD}') in said
+    assert ("POST /api/orders -> 201, for id" if code == 0 else "POST /api/session -> 401") in said
     assert password not in said
     assert not shop.orders

@@ -15,16 +15,17 @@ from http import HTTPStatus
 from typing import NamedTuple, Protocol
 
 from chaos.machines.agent.targetops.protocols import (
+    TlsHandshake,
     begins_tls,
-    has_tls_data,
     http_request,
+    is_goodbye,
     is_interim_response,
     is_login,
 )
 from chaos.machines.agent.targetops.segments import ACK, FIN, PSH, RST, SYN, Endpoint, Segment, is_after
 
 RESET_AFTER_S = 0.25
-"""A TLS server sends session tickets before it has the request, and a reset at once would keep that from arriving."""
+"""A TLS server sends session tickets while a request arrives, and a reset at once could cut that short."""
 LINGER_S = 5.0
 """How long a client that got a forged response is still answered."""
 
@@ -61,7 +62,7 @@ class Connection:
         self.client, self.server = first.source, first.destination
         self.state = "open"
         self.is_opening = bool(first.flags & SYN)
-        self.is_tls = False
+        self.tls: TlsHandshake | None = None
         self.to_skip = skip if self.is_opening else 0
         self.awaits_answer = False
         self.sent = first.sequence
@@ -149,6 +150,8 @@ class Interceptor:
         """End the connections that have lost an answer, or the server would send it again after the fault."""
         for connection in list(self._connections.values()):
             self._reset(connection)
+            if connection.state == "replaced":  # its response may have been dropped with the queue
+                self._respond(connection)
 
     def _connection_of(self, segment: Segment) -> Connection | None:
         ends = (segment.source, segment.destination)
@@ -176,12 +179,13 @@ class Interceptor:
     def _begins_request(self, connection: Connection, data: bytes) -> bool:
         if self._treatment.path is not None:
             return self._matches(data, self._treatment.path)
-        if connection.awaits_answer:
+        if connection.awaits_answer or is_goodbye(data):
             return False
         if connection.is_opening:
-            connection.is_tls |= begins_tls(data)
-            if connection.is_tls:
-                connection.is_opening = not has_tls_data(data)
+            if connection.tls is None and begins_tls(data):
+                connection.tls = TlsHandshake()
+            if connection.tls is not None:
+                connection.is_opening = not connection.tls.has_data(data)
             else:
                 connection.is_opening = is_login(data)
         return not connection.is_opening

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 
-_TLS_HANDSHAKE, _TLS_DATA = 0x16, 0x17
+_TLS_CHANGE_CIPHER, _TLS_HANDSHAKE, _TLS_DATA = 0x14, 0x16, 0x17
+_TLS_ALERTS = (b"\x15\x03\x03", b"\x17\x03\x03\x00\x13")  # TLS 1.3 disguises them as data of two bytes
+_GOODBYES = (b"X\0\0\0\4", b"\1\0\0\0\1", b"*1\r\n$4\r\nQUIT\r\n")
 _HTTP_REQUEST = re.compile(rb"([A-Z]+) (?:https?://[^/ ]+)?([^ ?]+)\S* HTTP/1\.[01]\r\n")
 _HTTP_INTERIM = re.compile(rb"HTTP/1\.1 10[023] ")
 _REDIS_GREETING = re.compile(rb"\*\d+\r\n\$\d+\r\n(HELLO|AUTH|CLIENT|SELECT)\r\n", re.IGNORECASE)
@@ -29,15 +31,29 @@ def begins_tls(data: bytes) -> bool:
     return data[:2] == bytes([_TLS_HANDSHAKE, 3])
 
 
-def has_tls_data(data: bytes) -> bool:
-    """Whether one of the TLS records is encrypted data. In TLS 1.3 so is the client's last handshake message, but a
-    client awaits no answer to that."""
-    at = 0
-    while data[at + 1 : at + 2] == b"\x03":
-        if data[at] == _TLS_DATA:
-            return True
-        at += 5 + int.from_bytes(data[at + 3 : at + 5], "big")
-    return False
+class TlsHandshake:
+    """Follows what a client sends until it is data. In TLS 1.3 its last handshake message looks like data, too."""
+
+    def __init__(self) -> None:
+        self._previous = 0
+        self._has_finished = False
+
+    def has_data(self, data: bytes) -> bool:
+        at = 0
+        while data[at + 1 : at + 2] == b"\x03":
+            kind = data[at]
+            if kind == _TLS_DATA and self._has_finished:
+                return True
+            if kind == _TLS_DATA or (self._previous, kind) == (_TLS_CHANGE_CIPHER, _TLS_HANDSHAKE):
+                self._has_finished = True
+            self._previous = kind
+            at += 5 + int.from_bytes(data[at + 3 : at + 5], "big")
+        return False
+
+
+def is_goodbye(data: bytes) -> bool:
+    """Whether a message only announces that the client hangs up: in PostgreSQL, MySQL, Redis, or TLS."""
+    return data in _GOODBYES or data.startswith(_TLS_ALERTS)
 
 
 def is_login(data: bytes) -> bool:

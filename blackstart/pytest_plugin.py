@@ -55,7 +55,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """With ``blackstart = on``, point AWS clients at a test server before a conftest imports the application."""
     if not is_on(early_config):
         return
-    from blackstart.aws_environment import STRANGERS, environment
+    from blackstart._shared.aws.environment import STRANGERS, environment
     from blackstart.testing import Server
 
     # The controller of pytest-xdist gets one too: it imports conftests, and with --pdb it runs the tests.
@@ -137,7 +137,7 @@ def blackstart_server(pytestconfig: pytest.Config) -> Server:
 
 def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) -> Database:
     """Point clients at the database of the module or the run, or else at a new one, until ``patch`` is undone."""
-    from blackstart.aws_environment import STRANGERS, environment
+    from blackstart._shared.aws.environment import STRANGERS, environment
 
     database = config.stash.get(_of_module, None) or config.stash.get(_shared, None) or server.database()
     database.make_default()

@@ -34,7 +34,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote, urlsplit
 
-from blackstart.aws_environment import environment
+from blackstart._shared.aws.environment import environment
 from blackstart.blocks import Block, Line, line_of_caller
 from blackstart.seed_files import packed
 

@@ -159,7 +159,8 @@ class Auditor:
 
     def _unsafe_settings(self, experiment: Experiment) -> tuple[str, ...]:
         """The settings that let a store lose writes in this experiment although it should keep them."""
-        if not experiment.writes or experiment.fault != "power-off":
+        takes_a_journey = any(name == experiment.service for _, name in self._layout.write_links)
+        if experiment.fault != "power-off" or not (experiment.writes or takes_a_journey):
             return ()
         store = self._layout.store_of(experiment.service)
         if store is None or store.cache:
@@ -232,6 +233,8 @@ class Auditor:
             return ""
         safe = [stores.made_safe(store.kind, setting) for setting in unsafe]
         has = f"{name} has {listed(unsafe)}."
+        if not experiment.writes:  # a journey writes too seldom to show that other settings lose nothing
+            return f"{has} Try {listed(safe)}."
         self._runner.sandbox.say(f"playing {experiment.name} again with {listed(safe)}")
         self._damaged = True  # it no longer has the user's settings
         try:

@@ -48,6 +48,8 @@ class Trials:
                     hint = "\n".join(f"setup: {failure}" for failure in trial.setup_failures)
                     raise Deviation(problem, hint=self._sandbox.project.redact(hint) or None) from None
                 gaps.append(Gap(f"journey:{name}", f"the generated {problem}", is_optional=True))
+                for path in traffic.generated[name]:
+                    gaps.append(Gap(f"route:{path}", f"GET {path}: it has no example, and {name} does not work"))
                 continue
             kept[name] = text
             self._proven.append(trial)

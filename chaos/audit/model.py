@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from blackstart.nodes import CLIENT
@@ -53,8 +53,8 @@ class Traffic:
     """Of the locustfile or the journeys."""
     journeys: Mapping[str, str] = field(default_factory=dict)
     """Their texts by file name."""
-    generated: frozenset[str] = frozenset()
-    """Those of the journeys that are left out if they do not prove themselves."""
+    generated: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The journeys that are left out if they do not prove themselves, each with the paths that only it can request."""
 
     def __bool__(self) -> bool:
         return bool(self.urls or self.locustfile or self.journeys)
@@ -74,12 +74,12 @@ class Layout:
     traffic: Traffic
     links: dict[Link, float] = field(default_factory=dict)
     """Packets with requests per second, without a fault."""
-    write_links: set[Link] = field(default_factory=set)
-    """The links that a journey's write uses."""
     usual_s: dict[str, float] = field(default_factory=dict)
     """The median latency of each route that works without a fault."""
     availability: float = 1.0
     """Without a fault."""
+    write_links: set[Link] = field(default_factory=set)
+    """The links that a journey's write uses."""
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""

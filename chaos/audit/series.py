@@ -104,7 +104,7 @@ def conceivable(services: Sequence[str]) -> list[Experiment]:
     """The experiments that discovery could lead to, so that a mistake in ``--only`` is found before it."""
     any_store = Service(store=Store("", cache=False, data="/", settings={}))
     all_links = dict.fromkeys(permutations(services, 2), 1.0)
-    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, set(all_links))))
+    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, write_links=set(all_links))))
 
 
 def tiers(layout: Layout) -> list[list[str]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -113,27 +113,34 @@ def _with_openapi(
     for url in urls[ROUTES_MAX:]:
         left_out[urlsplit(url).path] = f"the limit is {ROUTES_MAX} routes"
     traffic = replace(traffic, urls=tuple(dict.fromkeys(urls[:ROUTES_MAX])))
-    gaps = [Gap(f"route:{path}", f"GET {path}: {why}") for path, why in left_out.items()]
+    gaps: list[Gap] = []
     if generate:
-        traffic = _with_generated(traffic, specification, base, gaps)
+        traffic = _with_generated(traffic, specification, base, left_out.keys(), gaps)
+    covered = {path for paths in traffic.generated.values() for path in paths}
+    gaps += [Gap(f"route:{path}", f"GET {path}: {why}") for path, why in left_out.items() if path not in covered]
     if not traffic:
         problem = f"{specification.name} has no GET route with examples for its required parameters"
         raise InputError(problem, hint="Use --url or --journey.")
     return traffic, gaps
 
 
-def _with_generated(traffic: Traffic, specification: Specification, base: str, gaps: list[Gap]) -> Traffic:
+def _with_generated(
+    traffic: Traffic, specification: Specification, base: str, unrequested: Container[str], gaps: list[Gap]
+) -> Traffic:
     """Add the journeys that can be made from a file. Why others cannot is added to ``gaps``."""
     drafts, left_out = journeys_of(specification, urlsplit(base).path)
-    generated: dict[str, str] = {}
+    journeys = dict(traffic.journeys)
+    generated = {}
     for draft in drafts:
         if unset := [name for name in draft.variables() if name not in os.environ]:
             left_out[draft.name] = f"it needs {listed(unset)} in the environment"
-        elif len(traffic.journeys) + len(generated) == JOURNEYS_MAX:
+        elif len(journeys) == JOURNEYS_MAX:
             left_out[draft.name] = f"the limit is {JOURNEYS_MAX} journeys"
         else:
+            name = file_name(draft.name, journeys)
             try:
-                generated[file_name(draft.name, {**traffic.journeys, **generated})] = draft.text()
+                journeys[name] = draft.text()
+                generated[name] = [path for path in draft.paths if path in unrequested]
             except DocumentError as error:
                 left_out[draft.name] = error.problems[0]
     gaps += [
@@ -141,8 +148,7 @@ def _with_generated(traffic: Traffic, specification: Specification, base: str, g
     ]
     if not generated:
         return traffic
-    journeys = {**traffic.journeys, **generated}
-    return replace(traffic, host=_origin(base), journeys=journeys, generated=frozenset(generated))
+    return replace(traffic, host=_origin(base), journeys=journeys, generated=generated)
 
 
 def _check(url: str, ports: Mapping[int, tuple[str, int]], source: str) -> None:

@@ -74,8 +74,8 @@ def journey(
     first, *_ = write_new(texts, out)
     for note in drafts[0].notes[1:]:
         print(f"note: {note}")
-    if variables := sorted({name for draft in drafts for name in draft.variables()}):
-        print(f"Set {listed(variables)} in the environment.")
+    if variables := drafts[0].variables():
+        print(f"{first} takes {listed(variables)} from the environment.")
     print(f"To try it: blackstart journey --try {first} --url http://localhost:PORT")
 
 

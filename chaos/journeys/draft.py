@@ -28,6 +28,8 @@ class Draft(NamedTuple):
     document: Document
     notes: Sequence[str] = ()
     """What its user should know or check."""
+    paths: Sequence[str] = ()
+    """Those of an OpenAPI file that it reads."""
 
     def variables(self) -> list[str]:
         """What it takes from the environment."""

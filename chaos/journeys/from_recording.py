@@ -11,7 +11,7 @@ from blackstart.errors import InputError
 from chaos.journeys.draft import Document, Draft
 from chaos.journeys.places import capture_of, items_of, json_path, leaves
 from chaos.journeys.recording import Exchange
-from chaos.journeys.tracing import PASSWORD, PASSWORD_IN_TEXT, Tracer
+from chaos.journeys.tracing import PASSWORD, PASSWORD_IN_TEXT, Tracer, is_basic
 
 MARKER = re.compile(r"\w{4,}", re.ASCII)
 _ACCESS_TOKEN = re.compile(r"(access_?|auth_?|id_?)?token|jwt|access", re.IGNORECASE)
@@ -42,15 +42,20 @@ def journey_of(exchanges: Sequence[Exchange], marker: str, name: str) -> Draft:
     notes = [f"Made from {name}. Each run puts a new value where the recording had the marker."]
     if login is not None:
         _place_login(tracer, own, login)
+    if _has_basic_auth(own, write):
+        document["basic-auth"] = "${APP_USER}:${APP_PASSWORD}"
+        _place_challenged(tracer, own, write)
     tracer.place(write, "write")
     document |= _lookups(tracer, own, write, marker, name)
     if "list" not in document:
-        notes.append("Duplicates are untested. To test them, also record a list or a search that shows the marker.")
+        notes.append("Duplicates are untested: no page has the marker in a recognised list. Add 'list', with 'items'.")
+    if not any(name in str(document["read"]) for name in ("{value}", *tracer.known.values())):
+        notes.append("The read goes through a whole list. It is faster and surer to record a search for the marker.")
     if deletion := next((exchange for exchange in own if _is_deletion(exchange, write, tracer, marker)), None):
         tracer.place(deletion, "delete")
     else:
         notes.append("It deletes nothing. To clean up, also record how you delete what you saved.")
-    if headers := _session_headers(tracer, write, login, notes):
+    if "basic-auth" not in document and (headers := _session_headers(tracer, write, login, notes)):
         document["headers"] = headers
     document |= {section: tracer.section(section) for section in ("login", "write", "delete")}
     return Draft(name.rpartition(".")[0] or name, document, notes)
@@ -87,6 +92,25 @@ def _place_login(tracer: Tracer, exchanges: Sequence[Exchange], login: Exchange)
     forms = [page for page in exchanges if page.is_page and page.path == login.path and page.number < login.number]
     if forms and len(tracer.section("login")) == 1:
         tracer.place(forms[-1], "login")
+
+
+def _is_challenge(exchange: Exchange) -> bool:
+    return (exchange.answer.header("WWW-Authenticate") or "").lower().startswith("basic")
+
+
+def _has_basic_auth(exchanges: Sequence[Exchange], write: Exchange) -> bool:
+    """A sanitized recording shows only the server's challenge."""
+    earlier = [exchange for exchange in exchanges if exchange.number <= write.number]
+    return any(_is_challenge(exchange) or is_basic(exchange.headers.get("authorization", "")) for exchange in earlier)
+
+
+def _place_challenged(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange) -> None:
+    """Some applications ask for the password on one page only, which then sets a cookie."""
+    for page in exchanges:
+        asks = _is_challenge(page) or is_basic(page.headers.get("authorization", ""))
+        if asks and page.method == "GET" and page.number < write.number:
+            tracer.place(page, "login")
+            return
 
 
 def _session_headers(tracer: Tracer, write: Exchange, login: Exchange | None, notes: list[str]) -> dict[str, str]:
@@ -128,6 +152,9 @@ def _lookups(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange, mar
 
     def lookup(page: Exchange) -> Document:
         request = tracer.request(page, "write")
+        if page in by_id:  # a redirect may add a message, such as "issue 1 created"
+            query = {name: value for name, value in request.pop("query", {}).items() if " " not in value}
+            request |= {"query": query} if query else {}
         return request | {"items": items_of(marker, page.answer)} if page in lists else request
 
     # If the id comes from a later page, a write counts as acknowledged only once that page has shown it.
@@ -148,9 +175,9 @@ def _lookups(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange, mar
 
 def _as_detail(page: Exchange, write: Exchange, linking: Sequence[Exchange], marker: str) -> Detail | None:
     """The page as a request by an id that the write, or a page after it, has supplied."""
-    parts = [*map(unquote, page.path.split("/")), *(value for _, value in page.query)]
-    for part in reversed(parts):
-        if not part or marker.lower() in part.lower():
+    parts = [*map(unquote, reversed(page.path.split("/"))), *(value for _, value in page.query)]
+    for part in parts:
+        if not part or " " in part or marker.lower() in part.lower():
             continue
         is_new = part not in write.path.split("/")
         if (is_new or write.method == "PUT") and (how := capture_of(part, write.answer)):
@@ -170,10 +197,11 @@ def _pattern_for(identifier: str, page: Exchange) -> str:
     """The regular expression that takes an id from such a URL, by what stands before it."""
     for name, value in page.query:
         if value == identifier:
-            return rf"\b{re.escape(name)}=([^&#]+)"
+            return rf"[?&]{re.escape(name)}=([^&#]+)"
     segments = page.path.split("/")
     position = max(number for number, segment in enumerate(segments) if unquote(segment) == identifier)
-    return rf"{re.escape(segments[position - 1])}/([^/?#]+)"
+    before = f"/{re.escape(segments[position - 1])}" if position > 1 else "(?:^|[^/])"  # and not a URL's //
+    return f"{before}/([^/?#]+)"
 
 
 def _leads_to(link: str, origin: Exchange, page: Exchange) -> bool:

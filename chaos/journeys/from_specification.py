@@ -79,8 +79,9 @@ class Pair:
             document["list"] = listing
         if self._delete is not None and self.read is not None:
             document["delete"] = self._request(self._delete, identifier)
+        paths = [operation.path for operation in (self.read, self.listing) if operation is not None]
         name = re.sub(r"/\{[^/]*\}", "", create.path)
-        return Draft(name, document, [f"Made from {self._specification.name}, for {create.label}."])
+        return Draft(name, document, [f"Made from {self._specification.name}, for {create.label}."], paths)
 
     def _creation(self, create: Operation) -> tuple[Document, str, Document | None]:
         """The request that creates an item, the template of its id, and how that is captured."""
@@ -112,7 +113,7 @@ class Pair:
 
     def _request(self, operation: Operation, identifier: str) -> Document:
         own = {self._parameter: identifier} if identifier else {}
-        path = self._specification.filled(operation, self._parents | own)
+        path = self._specification.filled(operation, self._variables_for(operation) | self._parents | own)
         request: Document = {operation.method: literal(self._base_path) + path}
         query = {name: literal(value) for name, value in self._specification.required_query(operation).items()}
         headers = {}
@@ -122,6 +123,16 @@ class Pair:
             elif parameter["in"] == "header" and parameter.get("required"):
                 headers[name] = literal(self._specification.example_of(name, operation))
         return request | {field: value for field, value in {"query": query, "headers": headers}.items() if value}
+
+    def _variables_for(self, operation: Operation) -> dict[str, str]:
+        """A variable for each parameter in the path that has no example, such as the name of an account."""
+        variables = {}
+        for name in re.findall(r"\{(.*?)\}", operation.path):
+            try:
+                self._specification.example_of(name, operation)
+            except Missing:
+                variables[name] = "${APP_" + re.sub(r"\W", "_", name.upper(), flags=re.ASCII) + "}"
+        return variables
 
     def _media_of(self, create: Operation) -> tuple[str, Schema]:
         """The field of a journey for an operation's body, and the body's schema and examples."""
@@ -155,12 +166,22 @@ class Pair:
                 if name not in self._response_of(create)["properties"]:
                     return chosen, None
         fields = self._response_of(create)["properties"]
-        if present := next((name for name in names if name in fields), None):
+        candidates = [name for name in names if name in fields]
+        if self._takes_text():  # then a numeric id is not what the path wants
+            candidates += [name for name in ("username", "name") if name in fields]
+            candidates.sort(key=lambda name: type_of(flat(self._specification, fields[name])) == "integer")
+        if present := next(iter(candidates), None):
             return "{id}", {"json": json_path([present])}
         if any("location" in map(str.lower, response.get("headers", ())) for response in self._successes(create)):
             return "{id}", {"header": "Location", "pattern": r"([^/?]+)/?(?:\?|$)"}
         guesses = [json_path([*envelope, name]) for envelope in ((), ("data",)) for name in ("id", self._parameter)]
         return "{id}", {"json": " || ".join(dict.fromkeys(guesses))}
+
+    def _takes_text(self) -> bool:
+        """Whether the path of an item has a name. Many files call a parameter a string although it is an id."""
+        parameter = self.read.parameters.get(self._parameter, {}) if self.read else {}
+        is_text = type_of(flat(self._specification, parameter.get("schema", parameter))) == "string"
+        return is_text and not self._parameter.lower().endswith("id")
 
     def _successes(self, operation: Operation) -> Iterator[Mapping[str, Any]]:
         for status, response in operation.definition.get("responses", {}).items():

@@ -17,7 +17,8 @@ DISTINCTIVE = 8
 """A value of so many characters does not stand somewhere by chance."""
 DEPTH_MAX = 24
 _ID = re.compile(r"(^|[_-])(id|uuid|pk|key|slug|number|code|ref)$|[a-z](Id|ID|Uuid)$")
-_ITEMS = ("tr", "li", "article")
+_ITEMS = ("tr", "li", "article", "dt")
+_ITEM_CLASS = re.compile(r"\.([\w-]*[-_])?(item|card|entry|result|post)$")
 _NO_ITEM = re.compile(r"messagelist|\b(alert|flash|toast|notice|notification|breadcrumbs?|success)\b", re.IGNORECASE)
 
 Steps = tuple[str | int, ...]
@@ -125,10 +126,12 @@ def _item_around(element: LexborNode) -> str | None:
 
 
 def _is_repeated(node: LexborNode) -> bool:
-    """Whether it has a class, which a sibling has too."""
+    """Whether it has a class that a sibling has too, or that says so: a recorded list often has one item."""
     selector = _selector(node, by_id=False)
     if node.parent is None or selector == node.tag:
         return False
+    if _ITEM_CLASS.search(selector):
+        return True
     return sum(_selector(sibling, by_id=False) == selector for sibling in node.parent.iter()) > 1
 
 

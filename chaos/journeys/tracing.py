@@ -132,6 +132,8 @@ class Tracer:
                 template = "text/html" if value.startswith("text/html") else literal(value)
             elif name == "content-type":
                 template = exchange.kind in ("json", "text") and value != "application/json" and literal(value)
+            elif name == "authorization" and is_basic(value):
+                continue  # the journey has it for all requests
             elif name == "authorization":
                 scheme, space, credential = value.partition(" ") if " " in value else ("", "", value)
                 template = literal(scheme + space) + self._template("token", credential, exchange, "login")
@@ -146,7 +148,7 @@ class Tracer:
         if inside := PASSWORD_IN_TEXT.search(value):
             rest = self._template("", value[inside.end() :], exchange, section)
             return self._with_value(value[: inside.start(2)]) + self._variable("password", inside[2]) + rest
-        if not value or self._has_marker(value):
+        if not value or self._has_marker(value) or value.startswith(self._write.origin):
             return self._with_value(value)
         if value in self._variables or PASSWORD.search(name):
             return self._variable("password" if PASSWORD.search(name) else name, value)
@@ -218,7 +220,13 @@ class Tracer:
         return self._marker.lower() in text.lower()
 
     def _with_value(self, text: str) -> str:
-        return "{value}".join(map(literal, re.split(re.escape(self._marker), text, flags=re.IGNORECASE)))
+        """A text as a template, without the marker and the recorded host."""
+        parts = re.split(re.escape(self._marker), text, flags=re.IGNORECASE)
+        return "{value}".join(map(literal, parts)).replace(self._write.origin, "{host}")
+
+
+def is_basic(authorization: str) -> bool:
+    return authorization.lower().startswith("basic ")
 
 
 def _depth_of(value: Any) -> int:

@@ -20,8 +20,10 @@ _DEFAULT_ATTRIBUTES = {"input": "value", "meta": "content", "a": "href", "link":
 _NEXT_IN_JSON = "[next, links.next.href, links.next, _links.next.href, next_page_url, nextLink, paging.next]"
 _NEXT_IN_HTML = (
     "a[rel~=next], link[rel~=next], a.next, a.next_page, li.next > a, .this-page + a, "
-    "[class*=pagina] li:has([aria-current=page]) + li > a"
+    "[class*=pagina] li:has([aria-current=page]) + li > a, [class*=pagina] li.active + li > a, "
+    "[class*=pagina] a.active + a"
 )
+_NEXT_IN_WORDS = re.compile(r"(next( page)?|older( \w+)?)\W*|[>›→]", re.IGNORECASE)
 _NEXT_IN_LINK = re.compile(r"<([^>]*)>[^,]*\brel=\"?next\b")
 
 
@@ -167,10 +169,19 @@ class Answer:
         if url := self.header("Next-Page"):
             return url
         if self.json is None:
-            return self.in_html(_NEXT_IN_HTML, "href")
+            return self._next_link()
         for candidate in self._search(_NEXT_IN_JSON):
             if isinstance(candidate, str) and candidate.startswith(("http", "/", "?")):
                 return candidate
+        return None
+
+    def _next_link(self) -> str | None:
+        links = self.html.css(_NEXT_IN_HTML)
+        links += [link for link in self.html.css("a[href]") if _NEXT_IN_WORDS.fullmatch(link.text().strip())]
+        for link in links:
+            url = link.attributes.get("href")
+            if url and not url.startswith(("#", "javascript:")):  # so the last page's button is disabled
+                return url
         return None
 
     def asks_for_password(self) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -116,7 +117,7 @@ class Proof:
         try:
             written = self._visitor.write(self._terms, value=value)
         except Failed as error:
-            hint = "; if a redirect acknowledges it, give its 'status'" if "HTTP 30" in str(error)[-8:] else ""
+            hint = "; if a redirect acknowledges it, give its 'status'" if re.search(r"HTTP 30\d$", str(error)) else ""
             raise Unproven(f"the write is not acknowledged: {error}{hint}") from None
         self.written.append(written)
         self._say(f"the write of {value} is acknowledged")
@@ -127,6 +128,8 @@ class Proof:
         while not self._visitor.read(written):
             if boot_s() > written.due_s + GRACE_S:
                 hint = "The read has a session of its own; work in the background needs 'within'."
+                if "read" in self._terms.shared:
+                    hint = f"If it has several pages, give it 'next', or search for {{value}}. {hint}"
                 raise Unproven(f"{self._terms.read} does not show a value that was written. {hint}")
             overdue_s = boot_s() - written.due_s
             time.sleep(POLL_S)

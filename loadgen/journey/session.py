@@ -106,6 +106,8 @@ class Session:
             self.lose()  # applications have many ways to say that a session or a token has expired
         if succeeded:
             raise Failed(f"HTTP {answer.status} without '{request.body}'")
+        if request.status and answer.status < 400:
+            raise Failed(f"HTTP {answer.status} instead of {request.status[0]}")
         raise Failed(f"HTTP {answer.status}")
 
     def find(self, capture: Capture, answer: Answer, names: Names) -> Value | None:

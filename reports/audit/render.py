@@ -73,7 +73,11 @@ def _journeys(audit: Audit) -> list[str]:
     source = listed(audit.journeys) or "the locustfile"
     if fates := fates_in_words(counts):
         return [f"Of the {counted(counts['acknowledged'], 'acknowledged write')} of {source}, {fates}."]
-    return [f"With {source}, {all_there(counts['acknowledged'], counts)}."]
+    lines = [f"With {source}, {all_there(counts['acknowledged'], counts)}."]
+    for outcome in audit.experiments:
+        if outcome.journey and outcome.settings:
+            lines.append(f"With {listed(outcome.settings)}, a write could still be lost when {outcome.title}.")
+    return lines
 
 
 def _not_tested(audit: Audit) -> list[str]:

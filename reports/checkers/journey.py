@@ -237,7 +237,7 @@ def all_there(acknowledged: int, counts: Mapping[str, int]) -> str:
     if counts[UNLISTED] == acknowledged:
         return f"{there} (duplicates are untested: nothing lists them)"
     if counts[UNLISTED]:
-        return f"{there} (the list lacks {counts[UNLISTED]:,} of them, whose duplicates are untested)"
+        return f"{there} (the list lacks {counts[UNLISTED]:,} of them, whose duplicates are untested: check its paging)"
     return f"{there} exactly once"
 
 

@@ -16,7 +16,7 @@ from typing import Annotated
 import typer
 
 import chaos
-from blackstart.aws_environment import STRANGERS
+from blackstart._shared.aws.environment import STRANGERS
 from blackstart.errors import InputError
 from blackstart.seed_files import packed_option
 from blackstart.sweep.outcome import Gap, Outcome

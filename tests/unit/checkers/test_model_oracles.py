@@ -6,12 +6,13 @@ from random import Random
 import pytest
 
 from blackstart.history import Model
-from loadgen.workloads import BUILT_IN
+from loadgen.workloads import BUILT_IN, JOURNEY
 from reports.checkers.workloads.verdict import judge
 from tests.helpers.oracles.jepsen import random_history
 from tests.helpers.oracles.models import ORACLES, STALENESS_NS
 
-CASES = [(name, model) for name, workload in BUILT_IN.items() for model in workload.models]
+# Journeys have an oracle of their own, in tests/unit/journeys.
+CASES = [(name, model) for name, workload in BUILT_IN.items() if name != JOURNEY for model in workload.models]
 SERIAL = ("serializable", "strict-serializable", "linearizable")
 
 

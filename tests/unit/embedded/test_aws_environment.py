@@ -7,7 +7,7 @@ import pytest
 from botocore.session import Session
 from botocore.utils import get_environ_proxies
 
-from blackstart.aws_environment import STRANGERS, environment
+from blackstart._shared.aws.environment import STRANGERS, environment
 
 HERE = "http://127.0.0.1:9"
 ELSEWHERE = "http://elsewhere.invalid"

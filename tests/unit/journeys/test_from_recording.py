@@ -1,6 +1,7 @@
 """Journeys from HAR files. tests/e2e/journeys has one that Chromium records."""
 
 import json
+import re
 
 import pytest
 import yaml
@@ -84,11 +85,11 @@ def test_a_recording_gives_a_journey_that_proves_itself_and_holds_no_secret(make
 @pytest.mark.parametrize(
     ("answers", "between", "capture"),
     [
-        ({"Location": "/orders/17/"}, [], {"header": "Location", "pattern": "orders/([^/?#]+)"}),
+        ({"Location": "/orders/17/"}, [], {"header": "Location", "pattern": "/orders/([^/?#]+)"}),
         (
             {"Location": "/orders/"},
             [entry("GET", "/orders/", body="<a href=/orders/3/>other</a><a href=/orders/17/>zebra4711</a>")],
-            {"html": "a", "containing": "{value}", "pattern": "orders/([^/?#]+)"},
+            {"html": "a", "containing": "{value}", "pattern": "/orders/([^/?#]+)"},
         ),
     ],
 )
@@ -113,6 +114,21 @@ def test_what_a_page_makes_up_is_made_up_again_and_a_credential_without_a_source
     assert (write["put"], journey["read"]["get"], write["json"]["board"]) == ("/cards/{uuid}", "/cards/{uuid}", board)
     assert write["headers"] == {"X-Api-Key": "${APP_API_KEY}", "Idempotency-Key": "{uuid}"}
     assert journey["headers"] == {"Cookie": "${APP_COOKIE}"}
+
+
+def test_a_login_by_basic_auth_and_a_redirect_with_a_message(make, tmp_path):
+    shown = "/issue7?@ok=issue%207%20created"
+    entries = [
+        entry("GET", "/login", 401, answers={"WWW-Authenticate": 'Basic realm="x"'}),
+        entry("POST", "/new", 302, sends=f"title=zebra4711&back={HOST}/", answers={"Location": HOST + shown}),
+        entry("GET", shown, body="<h1>zebra4711</h1>"),
+    ]
+    assert make(entries) == 0
+    journey = yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+    assert (journey["basic-auth"], journey["login"]) == ("${APP_USER}:${APP_PASSWORD}", [{"get": "/login"}])
+    (write,) = journey["write"]
+    assert (journey["read"], write["form"]["back"]) == ({"get": "/{id}"}, "{host}/")
+    assert re.search(write["capture"]["id"]["pattern"], HOST + "/issue8?@ok=x")[1] == "issue8"
 
 
 @pytest.mark.parametrize(

@@ -145,6 +145,7 @@ def test_an_audit_that_may_reach_production_generates_writes_only_if_asked(tmp_p
     subject.project, subject.allowed = Project("shop", Path(), {"services": {"web": {"ports": ["8080:80"]}}}), allowed
     traffic, gaps = subject.traffic(None, tmp_path / "api.yaml", None, None, asked)
     assert list(traffic.journeys) == (["orders.journey.yaml"] if writes else [])
+    assert any(gap.what == "route:/orders/{order_id}" for gap in gaps) != writes, "the journey requests that route"
     assert any("--generate-writes" in gap.why for gap in gaps) == (bool(allowed) and asked is None)
 
 
@@ -155,3 +156,12 @@ def test_what_an_item_belongs_to_is_created_in_the_setup(tmp_path):
     journey = yaml.safe_load(draft.text())
     assert [(step["post"], list(step["capture"])) for step in journey["setup"]] == [("/boards", ["parent_1"])]
     assert journey["write"] == {"post": "/boards/{parent_1}/cards", "json": {"data": {"note": "{value}"}}}
+
+
+def test_a_path_takes_a_name_where_it_wants_one_and_a_variable_where_nothing_creates_it(tmp_path):
+    body = {"requestBody": {"content": {"application/json": {"schema": {"properties": {"name": TEXT}}}}}}
+    created = body | returning({"properties": {"id": {"type": "integer"}, "name": TEXT}})
+    item = {"get": {"parameters": [{"name": "repo", "in": "path", "schema": TEXT}]}}
+    (draft,) = drafts_of(tmp_path, {"paths": {"/{owner}/repos": {"post": created}, "/{owner}/repos/{repo}": item}}).made
+    write = draft.document["write"]
+    assert (write["post"], write["capture"]) == ("/${APP_OWNER}/repos", {"id": {"json": "name"}})

@@ -1,6 +1,7 @@
 """From a journey's requests to its check, against an application that a test breaks."""
 
 import threading
+from email.message import Message
 
 import msgspec
 import pytest
@@ -9,6 +10,7 @@ from blackstart.history import Model
 from chaos import cli
 from loadgen.custom.recorder import Orders
 from loadgen.journey import driver, file
+from loadgen.journey.answers import Answer
 from loadgen.journey.client import terms_of
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.site import Failed
@@ -313,3 +315,16 @@ def test_try_names_the_system_shows_each_step_and_hides_the_password(
     assert ("POST /api/orders -> 201, for id" if code == 0 else "POST /api/session -> 401") in said
     assert password not in said
     assert not shop.orders
+
+
+@pytest.mark.parametrize(
+    ("pager", "following"),
+    [
+        ("<a rel='nofollow next' href=?p=2>2</a>", "?p=2"),
+        ("<ul class=pagination><li class=active><a href=#>1</a><li><a href=?p=2>2</a></ul>", "?p=2"),
+        ("<a href=?p=9>»</a> <a href=?p=2><span>Next</span> <svg></svg></a>", "?p=2"),
+        ("<a href='javascript:void(0)'>&gt;</a> <a href=/plans>Next steps</a>", None),
+    ],
+)
+def test_the_usual_links_to_a_next_page(pager, following):
+    assert Answer("", 200, Message(), pager).next_page() == following

@@ -125,6 +125,7 @@ def test_damaged_scrub_is_unknown_not_a_crash(tmp_path: Path) -> None:
 
 ELSEWHERE = (
     "consistency",
+    "journey",
     "regions",
     "deployments",
     "stream",

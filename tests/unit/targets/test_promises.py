@@ -1,6 +1,7 @@
 """From the promises of a target file to the verdict, on histories that are written by hand."""
 
 import json
+from pathlib import Path
 
 import pytest
 import yaml
@@ -38,7 +39,7 @@ def judged(tmp_path):
 
     def judged(text, operations, kind="crash", healed_s=13):
         run, file = RunDir.create(tmp_path, "p", 1), targets(text)
-        promises, checks = promises_of(file, NODES), sorted(history_checks(file))
+        promises, checks = promises_of(file, NODES), sorted(history_checks(file, Path()))
         run.write_plan(Plan(playbook="p", promises=promises, checks=checks, expect={"data": {"lost": 0}}))
         fault = {"event": "fault", "name": "f", "fault_kind": kind, "effect": "confirmed"}
         states = {"injecting": 10, "injected": 11, "confirmed": 11, "healing": healed_s - 1, "healed": healed_s}
@@ -52,7 +53,7 @@ def judged(tmp_path):
 
 def test_a_file_without_promises_keeps_its_checks_and_promises_keep_its_digest():
     assert promises_of(targets(""), NODES) is None
-    assert history_checks(targets("")) == {"durability", "linearizability", "transactions"}
+    assert history_checks(targets(""), Path()) == {"durability", "linearizability", "transactions"}
     assert targets("consistency: eventual, durability: all").digest() == targets("").digest()
 
 

@@ -12,6 +12,7 @@ from chaos.journeys.draft import Document, Draft
 from chaos.journeys.places import capture_of, items_of, json_path, leaves
 from chaos.journeys.recording import Exchange
 from chaos.journeys.tracing import PASSWORD, PASSWORD_IN_TEXT, Tracer, is_basic
+from loadgen.journey.session import LOGIN_PAGE
 
 MARKER = re.compile(r"\w{4,}", re.ASCII)
 _ACCESS_TOKEN = re.compile(r"(access_?|auth_?|id_?)?token|jwt|access", re.IGNORECASE)
@@ -106,11 +107,10 @@ def _has_basic_auth(exchanges: Sequence[Exchange], write: Exchange) -> bool:
 
 def _place_challenged(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange) -> None:
     """Some applications ask for the password on one page only, which then sets a cookie."""
-    for page in exchanges:
-        asks = _is_challenge(page) or is_basic(page.headers.get("authorization", ""))
-        if asks and page.method == "GET" and page.number < write.number:
-            tracer.place(page, "login")
-            return
+    pages = [page for page in exchanges if page.method == "GET" and page.number < write.number]
+    asking = [page for page in pages if _is_challenge(page) or is_basic(page.headers.get("authorization", ""))]
+    if asking:
+        tracer.place(min(asking, key=lambda page: not LOGIN_PAGE.search(page.path)), "login")
 
 
 def _session_headers(tracer: Tracer, write: Exchange, login: Exchange | None, notes: list[str]) -> dict[str, str]:
@@ -121,7 +121,7 @@ def _session_headers(tracer: Tracer, write: Exchange, login: Exchange | None, no
         if "cookie" in write.headers:
             notes.append("The recording has no login, so APP_COOKIE must have the Cookie header of a session.")
             return {"Cookie": "${APP_COOKIE}"}
-        notes.append("The recording has no login. If the application needs one, sign out and record again.")
+        notes.append("No login was found. If there is one, record it too; if the browser asks, add 'basic-auth'.")
         return {}
     if "cookie" in write.headers:
         return {}

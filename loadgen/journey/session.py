@@ -21,7 +21,7 @@ REDIRECTS_MAX = 5
 REDIRECTS = (301, 302, 303, 307, 308)
 SIGNED_OUT = (401, 403, 419, 440)
 CAPTURED_CHARACTERS_MAX = 8192
-_LOGIN_PAGE = re.compile(r"\b(log|sign)[-_]?in\b", re.IGNORECASE)
+LOGIN_PAGE = re.compile(r"\b(log|sign)[-_]?in\b", re.IGNORECASE)
 
 Listener = Callable[[Request, Answer], None]
 Names = dict[str, Value]
@@ -148,7 +148,7 @@ class Session:
         path = urlsplit(self.site.at_home(answer.location, answer.url)).path
         if path in ("/", urlsplit(answer.url).path):
             return False
-        return path in self._login_paths or _LOGIN_PAGE.search(path) is not None
+        return path in self._login_paths or LOGIN_PAGE.search(path) is not None
 
     def _scope(self, names: Names) -> Scope:
         return Scope({"host": self.site.origin(), **self._names, **names}, self._variables)

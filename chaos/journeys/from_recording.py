@@ -12,7 +12,7 @@ from chaos.journeys.draft import Document, Draft
 from chaos.journeys.places import capture_of, items_of, json_path, leaves
 from chaos.journeys.recording import Exchange
 from chaos.journeys.tracing import PASSWORD, PASSWORD_IN_TEXT, Tracer, is_basic
-from loadgen.journey.session import LOGIN_PAGE
+from loadgen.journey.session import LOGIN_PAGE, REDIRECTS
 
 MARKER = re.compile(r"\w{4,}", re.ASCII)
 _ACCESS_TOKEN = re.compile(r"(access_?|auth_?|id_?)?token|jwt|access", re.IGNORECASE)
@@ -43,9 +43,11 @@ def journey_of(exchanges: Sequence[Exchange], marker: str, name: str) -> Draft:
     notes = [f"Made from {name}. Each run puts a new value where the recording had the marker."]
     if login is not None:
         _place_login(tracer, own, login)
-    if _has_basic_auth(own, write):
+    if basic := _basic_login(own, write, has_form=login is not None):
         document["basic-auth"] = "${APP_USER}:${APP_PASSWORD}"
-        _place_challenged(tracer, own, write)
+        notes.append("It signs in by Basic auth, as when the browser itself asks for the password.")
+        if basic.method == "GET":
+            tracer.place(basic, "login")
     tracer.place(write, "write")
     document |= _lookups(tracer, own, write, marker, name)
     if "list" not in document:
@@ -95,22 +97,20 @@ def _place_login(tracer: Tracer, exchanges: Sequence[Exchange], login: Exchange)
         tracer.place(forms[-1], "login")
 
 
-def _is_challenge(exchange: Exchange) -> bool:
-    return (exchange.answer.header("WWW-Authenticate") or "").lower().startswith("basic")
+def _basic_login(exchanges: Sequence[Exchange], write: Exchange, *, has_form: bool) -> Exchange | None:
+    """The request that shows Basic auth, and may set a session's cookie for it.
 
-
-def _has_basic_auth(exchanges: Sequence[Exchange], write: Exchange) -> bool:
-    """A sanitized recording shows only the server's challenge."""
+    A sanitized recording has no such header, and Chromium leaves out the challenge. What remains is a login page that
+    lets the browser in without a form.
+    """
     earlier = [exchange for exchange in exchanges if exchange.number <= write.number]
-    return any(_is_challenge(exchange) or is_basic(exchange.headers.get("authorization", "")) for exchange in earlier)
-
-
-def _place_challenged(tracer: Tracer, exchanges: Sequence[Exchange], write: Exchange) -> None:
-    """Some applications ask for the password on one page only, which then sets a cookie."""
-    pages = [page for page in exchanges if page.method == "GET" and page.number < write.number]
-    asking = [page for page in pages if _is_challenge(page) or is_basic(page.headers.get("authorization", ""))]
-    if asking:
-        tracer.place(min(asking, key=lambda page: not LOGIN_PAGE.search(page.path)), "login")
+    signs = []
+    for exchange in earlier:
+        is_challenge = is_basic(exchange.answer.header("WWW-Authenticate") or "")
+        is_let_in = not has_form and LOGIN_PAGE.search(exchange.path) and exchange.answer.status in REDIRECTS
+        if is_challenge or is_let_in or is_basic(exchange.headers.get("authorization", "")):
+            signs.append(exchange)
+    return min(signs, key=lambda exchange: not LOGIN_PAGE.search(exchange.path), default=None)
 
 
 def _session_headers(tracer: Tracer, write: Exchange, login: Exchange | None, notes: list[str]) -> dict[str, str]:
@@ -121,7 +121,7 @@ def _session_headers(tracer: Tracer, write: Exchange, login: Exchange | None, no
         if "cookie" in write.headers:
             notes.append("The recording has no login, so APP_COOKIE must have the Cookie header of a session.")
             return {"Cookie": "${APP_COOKIE}"}
-        notes.append("No login was found. If there is one, record it too; if the browser asks, add 'basic-auth'.")
+        notes.append("The recording has no login. If the application needs one, sign out and record again.")
         return {}
     if "cookie" in write.headers:
         return {}

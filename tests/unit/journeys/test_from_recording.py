@@ -116,10 +116,13 @@ def test_what_a_page_makes_up_is_made_up_again_and_a_credential_without_a_source
     assert journey["headers"] == {"Cookie": "${APP_COOKIE}"}
 
 
-def test_a_login_by_basic_auth_and_a_redirect_with_a_message(make, tmp_path):
+@pytest.mark.parametrize(
+    ("status", "answers"), [(401, {"WWW-Authenticate": "Basic realm=x"}), (302, {"Location": "/"})]
+)
+def test_a_login_by_basic_auth_and_a_redirect_with_a_message(make, tmp_path, status, answers):
     shown = "/issue7?@ok=issue%207%20created"
     entries = [
-        entry("GET", "/login", 401, answers={"WWW-Authenticate": 'Basic realm="x"'}),
+        entry("GET", "/login", status, answers=answers),
         entry("POST", "/new", 302, sends=f"title=zebra4711&back={HOST}/", answers={"Location": HOST + shown}),
         entry("GET", shown, body="<h1>zebra4711</h1>"),
     ]

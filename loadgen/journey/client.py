@@ -6,6 +6,7 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
 from blackstart.client import Client, Invocation
@@ -55,6 +56,12 @@ class JourneyClient(Client):
         for source, file in files.items():
             self._writers[source] = Session(file, site, captured.get(source, {}), listener)
             self._readers[source] = Session(file, site, captured.get(source, {}), listener)
+
+    def sign_in(self) -> None:
+        """Log in ahead of the first operation, which tries again if this fails."""
+        for session in (*self._writers.values(), *self._readers.values()):
+            with suppress(Failed):
+                session.sign_in()
 
     def invoke(self, operation: Invocation) -> object:
         """A write returns what it has captured; a read or a list, how many items show each value that it has met."""

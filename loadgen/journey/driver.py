@@ -10,8 +10,8 @@ import os
 import sys
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -20,7 +20,7 @@ import msgspec
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
 from loadgen.custom import urls
 from loadgen.custom.driver import PATIENCE_S, SWEPT
-from loadgen.custom.loop import Lane, Loop, Step, stop_on_sigterm
+from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
 from loadgen.journey.client import JourneyClient, terms_of
 from loadgen.journey.file import Journey, JourneyFile
@@ -37,6 +37,7 @@ from reports.rundir.history import SWEEP
 SECRETS_VARIABLE = "BLACKSTART_JOURNEY_SECRETS"
 PROVED, PROGRESS, WRITES = "proof.jsonl", "progress.jsonl", "final-reads.json"
 """Files beside the orders. The first two go to the controller, and the last comes from it."""
+SIGNED_IN_AHEAD = 2
 
 
 class Secrets(msgspec.Struct):
@@ -86,12 +87,17 @@ class JourneyDriver:
         self._path = path
         self._secrets = secrets
         self._site = Site(partial(read_orders, path))
+        self._idle: list[JourneyClient] = []
+        """The last one used goes first, so that no more of them log in than are busy at once."""
         self._files = {}
         for source, journey in self.orders.journeys.items():
             self._files[source] = JourneyFile(Journey.model_validate(journey), secrets.variables)
 
     def visitor(self, ledger: Ledger, requests: Recorder | None = None) -> Visitor:
-        return Visitor(JourneyClient(self._files, self._site, self._secrets.captured), ledger, requests)
+        return Visitor(self._client(), ledger, requests)
+
+    def _client(self) -> JourneyClient:
+        return JourneyClient(self._files, self._site, self._secrets.captured)
 
     def prove(self) -> Proved:
         proved = Proved(self._secrets.captured)
@@ -116,6 +122,10 @@ class JourneyDriver:
         orders = self.orders
         share = orders.rate / (len(self._files) + len(orders.urls))
         read_back = ReadBack()
+        # Hashing a password takes long, and would spoil the latency of the first seconds.
+        self._idle = [self._client() for _ in range(min(SIGNED_IN_AHEAD, orders.users))]
+        for client in self._idle:
+            client.sign_in()
         with (
             closing(Recorder(orders, "requests")) as requests,
             closing(ledger_of(orders, "journeys")) as ledger,
@@ -124,24 +134,26 @@ class JourneyDriver:
             lanes = []
             for source, file in self._files.items():
                 times = arrival_times(LoadCurve.constant(share), f"{orders.seed}/{orders.zone}/{source}")
-                user = partial(self._user, partial(self.visitor, ledger, requests), terms_of(source, file), read_back)
+                user = partial(nullcontext, partial(self._step, terms_of(source, file), ledger, requests, read_back))
                 on_skip = partial(requests.skip, OUTSIDE.az)
                 lanes.append(Lane(Arrivals(times, PATIENCE_S), user, 1, orders.users, on_skip))
             if orders.urls:
                 lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls)))
             Loop(lanes, requests.began_s, self.stopping).run(requests.flush)
 
-    @contextmanager
-    def _user(self, new_visitor: Callable[[], Visitor], terms: Terms, read_back: ReadBack) -> Iterator[Step]:
-        visitor = new_visitor()
-
-        def step(due_s: float, skipped: int) -> None:
-            with suppress(Failed):
-                written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
-                if not self.stopping.is_set():
-                    read_back.read(visitor, written)
-
-        yield step
+    def _step(
+        self, terms: Terms, ledger: Ledger, requests: Recorder, read_back: ReadBack, due_s: float, skipped: int
+    ) -> None:
+        try:
+            client = self._idle.pop()
+        except IndexError:
+            client = self._client()
+        visitor = Visitor(client, ledger, requests)
+        with suppress(Failed):
+            written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
+            if not self.stopping.is_set():
+                read_back.read(visitor, written)
+        self._idle.append(client)
 
 
 def main(mode: str, patience_s: str = "0") -> None:

@@ -131,12 +131,14 @@ class JourneyDriver:
             closing(ledger_of(orders, "journeys")) as ledger,
             read_back.serving(partial(self.visitor, ledger, requests)),
         ):
-            lanes = []
-            for source, file in self._files.items():
+
+            def lane_of(source: str) -> Lane:
                 times = arrival_times(LoadCurve.constant(share), f"{orders.seed}/{orders.zone}/{source}")
-                user = partial(nullcontext, partial(self._step, terms_of(source, file), ledger, requests, read_back))
+                step = partial(self._step, terms_of(source, self._files[source]), ledger, requests, read_back)
                 on_skip = partial(requests.skip, OUTSIDE.az)
-                lanes.append(Lane(Arrivals(times, PATIENCE_S), user, 1, orders.users, on_skip))
+                return Lane(Arrivals(times, PATIENCE_S), lambda: nullcontext(step), 1, orders.users, on_skip)
+
+            lanes = [lane_of(source) for source in self._files]
             if orders.urls:
                 lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls)))
             Loop(lanes, requests.began_s, self.stopping).run(requests.flush)

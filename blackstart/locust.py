@@ -21,6 +21,7 @@ from __future__ import annotations
 import inspect
 import json
 import secrets
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, NamedTuple
@@ -77,4 +78,7 @@ def write(
     assert inspect.ismethod(read)
     user = type(read.__self__)
     counter = count.__name__ if count else ""
-    return recording(Declaration(user, name or user.__name__, read.__name__, counter, parse_duration(within)))
+    task = sys._getframe(1).f_code.co_name
+    return recording(
+        Declaration(user, name or f"{user.__name__}.{task}", read.__name__, counter, parse_duration(within))
+    )

@@ -76,8 +76,9 @@ def test_losses_and_duplicates_are_found_and_an_error_page_is_no_loss(tmp_path, 
 
     del shop.orders[2]
     shop.store(shop.store(shop.orders[3]) and shop.orders[3])
-    counts = final_check().counts
-    assert (counts["lost"], counts["duplicated"]) == (1, 1)
+    result = final_check()
+    assert (result.counts["lost"], result.counts["duplicated"]) == (1, 1)
+    assert result.findings[0]["request"] == "Shopper.order"
     shop.orders = type("Broken", (dict,), {"__contains__": lambda self, number: number == 1 or 1 / 0})(shop.orders)
     shop.handle_error = lambda *_: None
     assert final_check().counts["lost"] == 0

@@ -37,6 +37,8 @@ _BROWSERS_OWN = re.compile(
     r":|sec-|if-|accept-|x-forwarded|x-client-data|proxy-|(cookie|host|connection|content-length|user-agent|pragma|dnt"
     r"|cache-control|priority|te|upgrade-insecure-requests|baggage|traceparent|sentry-trace|purpose)$"
 )
+_OWN_HOST = {"origin": "{host}", "referer": "{host}/"}
+"""Protection against forged requests looks at their host. The rest may hold a token."""
 _COOKIE_OF_HEADER = {"x-csrftoken": "csrftoken", "x-xsrf-token": "XSRF-TOKEN"}
 """Where Django's and Angular's scripts take these headers from. A sanitized recording does not show it."""
 
@@ -122,26 +124,30 @@ class Tracer:
 
     def _headers(self, exchange: Exchange, section: str) -> dict[str, str]:
         headers = {}
-        changes = exchange.method != "GET"
         for name, value in exchange.headers.items():
-            template = None
-            if name in ("origin", "referer"):
-                # Protection against forged requests looks at their host. The rest may hold a token.
-                template = changes and ("{host}" if name == "origin" else "{host}/")
-            elif name == "accept":
-                template = "text/html" if value.startswith("text/html") else literal(value)
-            elif name == "content-type":
-                template = exchange.kind in ("json", "text") and value != "application/json" and literal(value)
-            elif name == "authorization" and is_basic(value):
-                continue  # the journey has it for all requests
-            elif name == "authorization":
-                scheme, space, credential = value.partition(" ") if " " in value else ("", "", value)
-                template = literal(scheme + space) + self._template("token", credential, exchange, "login")
-            elif not _BROWSERS_OWN.match(name):
-                template = self._template(name, value, exchange, section)
-            if template and template != "*/*":
+            if template := self._header(name, value, exchange, section):
                 headers[name.title()] = template
         return headers
+
+    def _header(self, name: str, value: str, exchange: Exchange, section: str) -> str:
+        """What to send in place of a recorded header; empty to leave it out."""
+        if value == "*/*" or _BROWSERS_OWN.match(name):
+            return ""
+        if name in _OWN_HOST:
+            return "" if exchange.method == "GET" else _OWN_HOST[name]
+        if name == "accept":
+            return "text/html" if value.startswith("text/html") else literal(value)
+        if name == "content-type":
+            is_implied = exchange.kind not in ("json", "text") or value == "application/json"
+            return "" if is_implied else literal(value)
+        if name != "authorization":
+            return self._template(name, value, exchange, section)
+        if is_basic(value):
+            return ""  # the journey has it for all requests
+        scheme, space, credential = value.partition(" ")
+        if not space:
+            return self._template("token", value, exchange, "login")
+        return literal(scheme + space) + self._template("token", credential, exchange, "login")
 
     def _template(self, name: str, value: str, exchange: Exchange, section: str) -> str:
         """What to send in place of a field's recorded value."""

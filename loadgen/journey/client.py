@@ -123,7 +123,10 @@ def _new_items(pages: Iterator[list[Item]]) -> Iterator[_Page]:
     for items in pages:
         page = _Page([], [])
         for item in items:
-            (page.repeated if item.digest in known else page.new).append(item)
+            if item.digest in known:
+                page.repeated.append(item)
+            else:
+                page.new.append(item)
         if not page.new:
             return
         known.update(item.digest for item in items)
@@ -177,7 +180,11 @@ def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item
         offset += len(items)
         if is_counted:
             continue
-        following = session.find(lookup.next, answer, position) if lookup.next else follows_links and answer.next_page()
+        following = None
+        if lookup.next is not None:
+            following = session.find(lookup.next, answer, position)
+        elif follows_links:
+            following = answer.next_page()
         if not following:
             return
         if "next" in paging:

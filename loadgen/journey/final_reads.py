@@ -29,7 +29,9 @@ Sightings = dict[str, bool | None]
 """By value, whether a read has shown it; None if the read has failed."""
 
 
-class Miss(NamedTuple):
+class ReadFacts(NamedTuple):
+    """When a read began, and whether it showed any other value."""
+
     began_ns: int
     saw_others: bool
 
@@ -61,7 +63,7 @@ class FinalReads:
         self._answered_s = self._said_s = boot_s()
         self._witness: Written | None = None
         self._on_shared_page: set[str] = set()
-        self._held_back: dict[str, Miss] = {}
+        self._held_back: dict[str, ReadFacts] = {}
         """By value, a miss that is recorded only once the read is known to have worked."""
 
     def run(self) -> None:
@@ -115,7 +117,7 @@ class FinalReads:
         except Failed as error:
             self._ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
             raise
-        self._note(written, shown, Miss(began_ns, saw_others=False))
+        self._note(written, shown, ReadFacts(began_ns, saw_others=False))
         return shown
 
     def _read_shared_page(self, writes: Sequence[Written]) -> Sightings:
@@ -125,10 +127,10 @@ class FinalReads:
             return dict.fromkeys(written.value for written in writes)
         self._on_shared_page = set(counts)
         for written in writes:
-            self._note(written, written.value in counts, Miss(began_ns, saw_others=bool(counts)))
+            self._note(written, written.value in counts, ReadFacts(began_ns, saw_others=bool(counts)))
         return {written.value: written.value in counts for written in writes}
 
-    def _note(self, written: Written, shown: bool, read: Miss) -> None:
+    def _note(self, written: Written, shown: bool, read: ReadFacts) -> None:
         if not shown:
             self._held_back[written.value] = read
             return

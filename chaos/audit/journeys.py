@@ -12,7 +12,7 @@ from blackstart.errors import Deviation, InputError
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.gaps import Gap
 from chaos.audit.model import Link, Traffic
-from chaos.machines.docker.containers import begin_command
+from chaos.machines.docker.commands import begin_command
 from chaos.machines.errors import RuntimeFailed
 from loadgen.custom.recorder import Orders
 from loadgen.journey import file

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
@@ -20,7 +19,7 @@ from chaos.engine.host_sampler import host_sampled
 from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
-from chaos.engine.stop import Stopped, StopRequest, aborts
+from chaos.engine.stop import Stopped, StopRequest, aborts, thread_crashes
 from chaos.engine.system import (
     Ask,
     Canaries,
@@ -97,7 +96,7 @@ class GameDay:
         self.emit("run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster)
         unsteady = False
         try:
-            with aborts(self.stop, self.run.path, self._locked_out), self._threads_supervised():
+            with aborts(self.stop, self.run.path, self._locked_out), thread_crashes(self.stop):
                 self._forward()
         except Stopped:
             pass
@@ -118,22 +117,6 @@ class GameDay:
             return self._conclude()
         except OSError as error:
             raise self._unwritable(error) from error
-
-    @contextlib.contextmanager
-    def _threads_supervised(self) -> Iterator[None]:
-        """Within the block, stop the run if a thread crashes: a dead observer would keep its last good state."""
-        previous = threading.excepthook
-
-        def crashed(crash: threading.ExceptHookArgs) -> None:
-            name = crash.thread.name if crash.thread else "?"
-            self.stop.request("error", f"the thread '{name}' failed: {crash.exc_type.__name__}: {crash.exc_value}")
-            previous(crash)
-
-        threading.excepthook = crashed
-        try:
-            yield
-        finally:
-            threading.excepthook = previous
 
     def _host_sampled(self) -> contextlib.AbstractContextManager[None]:
         about = self.system.about

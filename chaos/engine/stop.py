@@ -101,6 +101,46 @@ def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Itera
             thread.join()
 
 
+class _Supervision:
+    """The one hook that Python has for a thread's crash, shared by the runs that this process plays side by side."""
+
+    def __init__(self) -> None:
+        self._runs: list[StopRequest] = []
+        self._previous = threading.excepthook
+        self._lock = threading.Lock()
+
+    def add(self, stop: StopRequest) -> None:
+        with self._lock:
+            if not self._runs:
+                self._previous, threading.excepthook = threading.excepthook, self._crashed
+            self._runs.append(stop)
+
+    def remove(self, stop: StopRequest) -> None:
+        with self._lock:
+            self._runs.remove(stop)
+            if not self._runs:
+                threading.excepthook = self._previous
+
+    def _crashed(self, crash: threading.ExceptHookArgs) -> None:
+        name = crash.thread.name if crash.thread else "?"
+        for stop in list(self._runs):  # a thread does not say which run it belongs to
+            stop.request("error", f"the thread '{name}' failed: {crash.exc_type.__name__}: {crash.exc_value}")
+        self._previous(crash)
+
+
+_SUPERVISION = _Supervision()
+
+
+@contextmanager
+def thread_crashes(stop: StopRequest) -> Iterator[None]:
+    """Within the block, stop the run if a thread crashes: a dead observer would keep its last good state."""
+    _SUPERVISION.add(stop)
+    try:
+        yield
+    finally:
+        _SUPERVISION.remove(stop)
+
+
 @contextmanager
 def signals(stop: StopRequest) -> Iterator[None]:
     """Make SIGINT, SIGTERM and SIGHUP stop the run in this block; a second skips all but rollback and cleanup.

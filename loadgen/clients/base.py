@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import ClassVar, NamedTuple
 
 from blackstart import Client
@@ -62,6 +63,25 @@ class Persistence(NamedTuple):
     """It evicts data, or never writes it to disk."""
 
 
+class Usage(NamedTuple):
+    """What applications have done with a server that can be a cache, a queue or a store."""
+
+    queue_commands: tuple[str, ...] = ()
+    """The commands that it has received which hand out jobs, or add them."""
+    structure_commands: tuple[str, ...] = ()
+    """Those that change a part of a value, which could not simply be computed again."""
+    lasting_keys: int = 0
+    expiring_keys: int = 0
+    """With those that have expired."""
+
+
+class Consumer(NamedTuple):
+    """A connection that waits for jobs. ``port`` is 0 for one that has just asked for one, and may be closed."""
+
+    address: str
+    port: int = 0
+
+
 class StoreClient(Client):
     """A client, with all that an audit needs to know about its server."""
 
@@ -92,6 +112,8 @@ class StoreClient(Client):
     """Whether the server never has data on disk, and so is always a cache."""
     disk_retry_s: ClassVar[float] = 0.0
     """How long the server waits before it tries a full disk again."""
+    is_queue: ClassVar[bool] = False
+    """Whether the server is a queue, whatever it is sent."""
     health_interval: ClassVar[str] = ""
     """The shortest time after its start at which its health check does no harm, if there is one."""
 
@@ -112,12 +134,20 @@ class StoreClient(Client):
     def port(self) -> int:
         return int(self.setting("port"))
 
-    @property
+    @cached_property
     def password(self) -> str:
         return os.environ.get(PASSWORD_VARIABLE, "")
 
     def persistence(self) -> Persistence:
         return Persistence()
+
+    def usage(self) -> Usage:
+        """For a server that is often a cache. What this client has written does not count."""
+        return Usage()
+
+    def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
+        """Who takes jobs from the server, in a look of about a second. ``execute`` runs a program beside it."""
+        return set()
 
     def sync_every_write(self) -> None:
         """Reconfigure the running server for durability, as far as it allows. Only for an audit's private copy."""

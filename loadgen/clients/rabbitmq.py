@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, ClassVar
 
 from blackstart import DidNotHappen, Invocation, Node
-from loadgen.clients.base import PING, Container, Greeting, Login, StoreClient
+from loadgen.clients.base import PING, Consumer, Container, Greeting, Login, StoreClient
 
 
 class RabbitMQ(StoreClient):
@@ -19,6 +20,7 @@ class RabbitMQ(StoreClient):
     workload = "queue"
     images = "rabbitmq"
     greeting = Greeting(PING, rb"AMQP")
+    is_queue = True
     promises: ClassVar = {"consistency": "at-least-once"}
     # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
     health_interval = "10s"
@@ -36,6 +38,12 @@ class RabbitMQ(StoreClient):
         server = pika.ConnectionParameters(node.address, self.port, self.setting("database"), login, socket_timeout=1)
         self.channel: Any = pika.BlockingConnection(server).channel()
         self.channel.confirm_delivery()
+
+    def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
+        # AMQP has no command for this. A channel's name begins with its client's address and port.
+        channels = execute(["rabbitmqctl", "--quiet", "list_channels", "name", "consumer_count"])
+        found = re.findall(r"^([\d.]+):(\d+) .*\t[1-9]\d*$", channels, re.MULTILINE)
+        return {Consumer(address, int(port)) for address, port in found}
 
     def invoke(self, operation: Invocation) -> str | None:
         import pika

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, ClassVar
 
 from blackstart import Node
@@ -11,14 +12,21 @@ from loadgen.clients.base import (
     PING,
     TABLE,
     TIMEOUT_S,
+    Consumer,
     Container,
     Greeting,
     Login,
     Persistence,
     StoreClient,
+    Usage,
 )
 
 SWAP = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
+BLOCKING = {"blpop", "brpop", "blmove", "blmpop", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xread", "xreadgroup"}
+CONSUMING = BLOCKING | {"lpop", "rpop", "lmove", "lmpop", "rpoplpush", "zpopmin", "zpopmax", "zmpop"}
+QUEUEING = CONSUMING | {"lpush", "rpush", "xadd", "xgroup"}
+STRUCTURING = {"hset", "hmset", "hsetnx", "hincrby", "sadd", "zadd", "zincrby", "append", "json.set"}
+WATCH_S = 1.0
 
 
 class Redis(StoreClient):
@@ -92,6 +100,45 @@ class Redis(StoreClient):
         saves = found.get("appendonly") == "yes" or found.get("save")
         evicts = "allkeys" in found.get("maxmemory-policy", "")
         return Persistence(found.get("dir", ""), unsafe, volatile=evicts or not saves)
+
+    def usage(self) -> Usage:
+        self.connection.delete(TABLE)
+        received = {name.removeprefix("cmdstat_").partition("|")[0] for name in self.connection.info("commandstats")}
+        # A command that blocks may be counted only when it ends.
+        received.update(client["cmd"] for client in self.connection.client_list())
+        databases = self.connection.info("keyspace").values()
+        expiring = sum(database["expires"] for database in databases)
+        return Usage(
+            queue_commands=tuple(sorted(map(str.upper, received & QUEUEING))),
+            structure_commands=tuple(sorted(map(str.upper, received & STRUCTURING))),
+            lasting_keys=sum(database["keys"] for database in databases) - expiring,
+            expiring_keys=expiring + self.connection.info("stats")["expired_keys"],
+        )
+
+    def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
+        found = self._polling()
+        for client in self.connection.client_list():
+            if "b" in client["flags"] and client["cmd"] in BLOCKING:
+                address, _, port = client["addr"].rpartition(":")
+                found.add(Consumer(address, int(port)))
+        return found
+
+    def _polling(self) -> set[Consumer]:
+        """The clients that ask for a job within :data:`WATCH_S`."""
+        found = set()
+        address = ""
+        deadline = time.monotonic() + WATCH_S
+        with self.connection.monitor() as monitor:
+            stream = monitor.connection
+            while (left_s := deadline - time.monotonic()) > 0 and stream.can_read(left_s):
+                line = re.match(rb'\S+ \[\d+ (\S+?)(?::\d+)?\] "(\w+)"', stream.read_response(disable_decoding=True))
+                if line is None:
+                    continue
+                if line[1] != b"lua":  # a script's commands follow the one that has started it
+                    address = line[1].decode()
+                if line[2].decode().lower() in CONSUMING:
+                    found.add(Consumer(address))
+        return found
 
     def sync_every_write(self) -> None:
         # Not appendonly: after the power cut, the server would start without reading that file.

@@ -20,6 +20,10 @@ def is_localhost(host: str) -> bool:
     return host.lower() in ("localhost", "127.0.0.1", "0.0.0.0", "::1") or host.lower().endswith(".localhost")
 
 
+def _is_local(orders: Orders, host: str) -> bool:
+    return is_localhost(host) or host.lower() in orders.aliases
+
+
 def host_and_port(url: str) -> tuple[str, int]:
     parts = urlsplit(url)
     return parts.hostname or "", parts.port or PORTS[parts.scheme]
@@ -29,7 +33,7 @@ def destination(orders: Orders, host: str, port: int) -> tuple[str, int]:
     """The address to connect to in place of ``host`` and ``port``. Raises :class:`ConnectionRefusedError`."""
     if not orders.ports:
         return host, port
-    if not is_localhost(host) or port not in orders.ports:
+    if not _is_local(orders, host) or port not in orders.ports:
         raise ConnectionRefusedError(f"{host}:{port} is not a port of the system under test")
     role, _, inside = orders.ports[port].partition(":")
     for node in orders.nodes:
@@ -70,7 +74,7 @@ def confine(orders: Path, *modules: Any) -> None:
         return redirected
 
     def resolve(host: str, port: int, *_: Any, **__: Any) -> list[Any]:
-        if not is_localhost(host):
+        if not _is_local(read_orders(orders), host):
             raise socket.gaierror(socket.EAI_NONAME, f"{host} is not the system under test")
         return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", ("127.0.0.1", int(port)))]
 

@@ -43,6 +43,8 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     urls: list[str] = []
     ports: dict[int, str] = {}
     """Where the load's connections to a port of localhost go instead, as ``ROLE:PORT``."""
+    aliases: list[str] = []
+    """Host names that stand for localhost there, in lower case."""
     journeys: dict[str, dict[str, Any]] = {}
     """By their names in reports. Variables are not yet put in."""
     host: str = ""

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import tarfile
-import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from datetime import datetime
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -16,20 +14,20 @@ from typing import Any
 import docker.errors
 from msgspec.structs import replace
 
-from blackstart.machine import POLL_S, HealthCheck, Machine
+from blackstart.machine import POLL_S, HealthCheck, Machine, MachineNode
 from chaos.machines.agent import processes
 from chaos.machines.agent.processes import Process
 from chaos.machines.agent.targetops.inside import pids
 from chaos.machines.docker import engine, own_disk
+from chaos.machines.docker.commands import begin_command
 from chaos.machines.docker.engine import STOPPED_TIMEOUT_S
-from chaos.machines.docker.sharing import Inspected, mounting
+from chaos.machines.docker.health import OnDemandCheck, health_of
+from chaos.machines.docker.sharing import SHARED_WITH, Inspected, mounting, names_beside
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.record import TargetRecord
 
 LOG_LINES = 2000
 NO_DISK = "its data has no file system of its own"
-HEALTH_DEFAULTS_S = {"StartPeriod": 0.0, "Interval": 30.0, "Timeout": 30.0}
-"""Docker's defaults for a health check."""
 MOUNTED = Path("/sys/fs/ext4")
 """Has a directory for each device that is mounted in any namespace."""
 
@@ -40,22 +38,6 @@ def networks_of(container: Inspected) -> dict[str, str]:
     return {name: it["IPAddress"] for name, it in sorted(networks.items()) if it.get("IPAddress")}
 
 
-def health_of(container: Inspected) -> HealthCheck | None:
-    """A container's latest ``HEALTHCHECK`` result; None if it has no health check."""
-    config = container["Config"].get("Healthcheck") or {}
-    if (config.get("Test") or ["NONE"])[0] == "NONE":
-        return None
-    delay_s = sum((config.get(key) or 0) / 1e9 or default for key, default in HEALTH_DEFAULTS_S.items())
-    health = container["State"].get("Health") or {}
-    if not health.get("Log"):
-        return HealthCheck("its container's health check has no result yet", 0.0, delay_s)
-    status, last = health["Status"], health["Log"][-1]
-    # The status stays 'healthy' until several checks in a row have failed.
-    well = status == "healthy" and last["ExitCode"] == 0
-    trouble = f"Docker reports it as {status}, and its last health check exited with {last['ExitCode']}"
-    return HealthCheck("" if well else trouble, datetime.fromisoformat(last["Start"]).timestamp(), delay_s)
-
-
 def mounts_of(pid: int | str) -> list[own_disk.Mount]:
     """A process's mounts; empty if unreadable."""
     try:
@@ -64,8 +46,9 @@ def mounts_of(pid: int | str) -> list[own_disk.Mount]:
         return []
 
 
-def disk_of(api: Any, container: Inspected, data: str) -> tuple[str, str]:
-    """``(device, "")`` if the container has a dedicated device at ``data``, otherwise ``("", reason)``."""
+def disk_of(api: Any, container: Inspected, node: MachineNode) -> tuple[str, str]:
+    """``(device, "")`` if the container has a dedicated device at the node's ``data``, otherwise ``("", reason)``."""
+    data = node.data
     if not data:
         return "", "the target file does not say where its data is ('data: /PATH', or 'data: none')"
     if not container["State"]["Pid"]:
@@ -76,12 +59,23 @@ def disk_of(api: Any, container: Inspected, data: str) -> tuple[str, str]:
             options = api.inspect_volume(mount["Name"]).get("Options") or {}
             users = api.containers(all=True, filters={"volume": mount["Name"]})
             users += mounting(container, api.containers(), data)  # by its path on the host
-            others = tuple(sorted({it["Names"][0].lstrip("/") for it in users if it["Id"] != container["Id"]}))
+            others = _strangers(container, users, node.settings.get(SHARED_WITH, ()))
             device = options.get("type") == "ext4" and "bind" not in options.get("o", "")
             volume = own_disk.Volume(mount["Source"], device, others)
     inside = mounts_of(container["State"]["Pid"])
     why = own_disk.objection(data, inside, [*mounts_of(1), *mounts_of("self")], volume)
     return ("", why) if why else (next(mount.source for mount in inside if mount.point == data), "")
+
+
+def _strangers(container: Inspected, users: Sequence[Inspected], allowed: Collection[str]) -> tuple[str, ...]:
+    """The names of the listed ``users`` of a container's volume, without itself and those that may share it."""
+    names = set()
+    for user in users:
+        name = user["Names"][0].lstrip("/")
+        as_inspected = {"Name": name, "Config": {"Labels": user["Labels"]}}
+        if user["Id"] != container["Id"] and set(names_beside(container, as_inspected)).isdisjoint(allowed):
+            names.add(name)
+    return tuple(sorted(names))
 
 
 def _holder_of(device: str) -> str:
@@ -104,6 +98,7 @@ class Containers(Machine):
         self._known: dict[str, Process] = {}
         self._seen: dict[str, Inspected] = {}
         self._networks: dict[str, dict[str, str]] = {}
+        self._on_demand: dict[str, OnDemandCheck] = {}
         self._executing: dict[tuple[str, ...], Future[tuple[int, str]]] = {}
 
     def inspect(self, node: str) -> Inspected | None:
@@ -161,12 +156,20 @@ class Containers(Machine):
         found = self.inspect(node)
         if found is None:
             return "its container is gone"
-        return disk_of(self.api, found, self.nodes[node].data)[1] or ("" if self.nodes[node].device else NO_DISK)
+        return disk_of(self.api, found, self.nodes[node])[1] or ("" if self.nodes[node].device else NO_DISK)
 
     def health_check(self, node: str) -> HealthCheck | None:
+        return health_of(self._existing(node))
+
+    def recheck(self, node: str, pause_s: float, since_wall_s: float, *, may_run: bool) -> HealthCheck | None:
+        """Like :meth:`health_check`, but as :class:`OnDemandCheck` has it."""
+        check = self._on_demand.setdefault(node, OnDemandCheck(self.api, pause_s))
+        return check.result(self._existing(node), since_wall_s, may_run=may_run)
+
+    def _existing(self, node: str) -> Inspected:
         if (found := self.inspect(node)) is None:
             raise RuntimeFailed("its container is gone")
-        return health_of(found)
+        return found
 
     def environment(self, node: str) -> dict[str, str]:
         found = self.inspect(node)
@@ -256,19 +259,3 @@ class Containers(Machine):
             return bytes(self.api.logs(self.nodes[node].container, since=int(since_wall_s), tail=LOG_LINES))
         except docker.errors.APIError:  # gone, or its logging driver cannot be read
             return b""
-
-
-def begin_command(api: Any, container: str, argv: Sequence[str]) -> Future[tuple[int, str]]:
-    """Start a command in a container. Its result is the exit code and the output, or :class:`RuntimeFailed`."""
-    result: Future[tuple[int, str]] = Future()
-
-    def run() -> None:
-        try:
-            made = api.exec_create(container, list(argv))
-            output = api.exec_start(made).decode(errors="replace")
-            result.set_result((api.exec_inspect(made)["ExitCode"], output))
-        except Exception as error:
-            result.set_exception(RuntimeFailed(str(getattr(error, "explanation", error))))
-
-    threading.Thread(target=run, daemon=True).start()
-    return result

@@ -20,7 +20,7 @@ from chaos.machines.agent import processes
 from chaos.machines.agent.host import DirectHost, Host, is_root
 from chaos.machines.bridge import DEATH_TIMEOUT_S, Bridged
 from chaos.machines.docker import engine, helper, own_disk
-from chaos.machines.docker.bystanders import refuse_bystanders
+from chaos.machines.docker.bystanders import refuse_bystanders, refuse_shared_data
 from chaos.machines.docker.containers import Containers
 from chaos.machines.linux import Victim
 from chaos.machines.record import TargetRecord
@@ -90,9 +90,16 @@ class DockerMachine(Containers, Bridged):
 
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
         refuse_bystanders(self, fault, nodes, disturbs)
+        if fault == "power-off":
+            refuse_shared_data(self, fault, nodes)
         for node in nodes if "process" in disturbs else ():
             if (found := self.inspect(node)) and found["HostConfig"]["AutoRemove"]:
                 raise FaultRefused(f"the engine would remove {node} when it ends", hint="Start it without --rm.")
+
+    def require_own_disks(self, fault: str, nodes: Sequence[str], otherwise: str = "") -> None:
+        super().require_own_disks(fault, nodes, otherwise)
+        if fault != "power-off":  # which leaves its targets without data out of ``nodes``
+            refuse_shared_data(self, fault, nodes)
 
     def keep_down(self, nodes: Sequence[str], *, remount: bool) -> Change:
         policies = self._policies(nodes)

@@ -10,6 +10,8 @@ Inspected = Mapping[str, Any]
 """A container's ``docker inspect`` output."""
 PROJECT, SERVICE = "com.docker.compose.project", "com.docker.compose.service"
 NAMESPACES = {"network": "NetworkMode", "processes": "PidMode"}
+SHARED_WITH = "data_shared_with"
+"""The setting of a node that names the other users of its data volume."""
 
 
 def name_of(container: Inspected) -> str:

@@ -121,7 +121,7 @@ def _member(
         if not re.fullmatch(WORD_PATTERN, word):
             raise InputError(f"{name}: {word!r} is not a valid name", hint="Use letters, digits, '.', '-' and '_'.")
     node, address = targets.node(name, spec, role), next(iter(networks_of(container).values()), "")
-    device = disk_of(api, container, node.data)[0]
+    device = disk_of(api, container, node)[0]
     return replace(node, az=az or name, rack=rack, address=address, device=device, container=container["Id"])
 
 

@@ -37,6 +37,8 @@ NODES_MAX = 200
 JOURNEYS_MAX = 20
 PLATFORMS = {"kubernetes": "workload"}
 """The sections that put all nodes on a platform, each with the field of a node that only it understands."""
+CONTAINERS_ONLY = ("recheck", "data_shared_with")
+"""The traits that only Docker's containers can have."""
 
 
 def _loss_window(value: object) -> object:
@@ -74,6 +76,12 @@ class Traits(Strict):
 
     data: str | None = Field(default=None, description="where its data volume is mounted; none if it keeps nothing")
     health: Question | None = None
+    recheck: Duration | None = Field(
+        default=None, gt=0, description="run a container's own health check this often while its health is awaited"
+    )
+    data_shared_with: list[str] | None = Field(
+        default=None, description="services or containers that also mount its data, and lose power with it"
+    )
     files: FilePatterns | None = None
     sidecars: list[str] | None = Field(default=None, description="services or containers that its faults may hit too")
     unit: str | None = Field(default=None, pattern=r"^\w[\w@:.-]*$", description="on a host: its systemd service")
@@ -128,6 +136,7 @@ class OwnLoad(Strict):
     ports: dict[str | int, Annotated[str, Field(pattern=r"^[^:]+:\d{1,5}$")]] = Field(
         default={}, description="send the load for a port of localhost to ROLE:PORT, and refuse all other connections"
     )
+    aliases: list[str] = Field(default=[], description="with ports: host names that stand for localhost")
     locustfile: str | None = Field(default=None, description="instead of client: any locustfile")
     journey: list[str] = Field(
         default=[], max_length=JOURNEYS_MAX, description="instead of client, and beside any urls: journey files"
@@ -184,6 +193,8 @@ class OwnLoad(Strict):
             raise ValueError("give exactly one of client, locustfile, urls, journey; the last two also go together")
         if self.ports if self.client else self.settings:
             raise ValueError("'settings' belong to 'client', and 'ports' to 'urls', 'locustfile' and 'journey'")
+        if self.aliases and not self.ports:
+            raise ValueError("'aliases' need 'ports'")
         if "password" in self.settings:
             raise ValueError(f"settings are stored with the run: give the password in the variable {PASSWORD_VARIABLE}")
         if not all(str(port).isdecimal() for port in self.ports):
@@ -258,6 +269,16 @@ class TargetFile(Strict):
         return self
 
     @model_validator(mode="after")
+    def traits_suit_the_machine(self) -> TargetFile:
+        if not (self.machine or self.kubernetes or self.on_hosts):
+            return self
+        for traits in (*self.roles.values(), *self.nodes.values()):
+            for field in CONTAINERS_ONLY:
+                if getattr(traits, field) is not None:
+                    raise ValueError(f"'{field.replace('_', '-')}' belongs to Docker's containers")
+        return self
+
+    @model_validator(mode="after")
     def promises_can_be_checked(self) -> TargetFile:
         if self.makes_promises and self.load and self.load.journey:
             raise ValueError("a journey promises each write once, and its own 'within': leave the other promises out")
@@ -298,10 +319,11 @@ class TargetFile(Strict):
     def digest(self) -> str:
         """Identifies the file whose faults are to be healed, whatever it promises."""
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
-        ignored |= {"roles": {"__all__": {"consistency", "read_only"}}}
-        ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "journey"}
+        ignored |= {"roles": {"__all__": {"consistency", "read_only", *CONTAINERS_ONLY}}}
+        ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "aliases", "journey"}
         unused = [it for it in PLATFORMS if not getattr(self, it)]  # earlier releases recorded it without them
-        ignored |= dict.fromkeys(unused, True) | {"nodes": {"__all__": {PLATFORMS[it] for it in unused}}}
+        ignored |= dict.fromkeys(unused, True)
+        ignored["nodes"] = {"__all__": {*CONTAINERS_ONLY, *(PLATFORMS[section] for section in unused)}}
         return hashlib.sha256(self.model_dump_json(exclude=ignored).encode()).hexdigest()
 
     @property

@@ -15,6 +15,7 @@ from blackstart.nodes import GroupView
 from blackstart.system import System
 from chaos.engine.probes.asking import GRACE_S, ProbeTarget, no_answer, objection
 from chaos.engine.view import View, WatchedGroup
+from chaos.machines.docker.containers import Containers
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external.file import TargetRole
 from reports.rundir.events import Emit
@@ -75,6 +76,7 @@ class TargetHealth:
         self.damaged: set[str] = set()
         """Nodes with injected file damage. They may correctly refuse to serve, so their recovery is not awaited."""
         self.on_unobservable: Callable[[str], object] = lambda why: None
+        self.under_fault: Callable[[], bool] = lambda: False
         self._machine, self._system = machine, system
         self._emit = emit
         self._groups = groups_of(machine, roles)
@@ -86,6 +88,7 @@ class TargetHealth:
         self._own_checks: dict[str, HealthCheck | None] = {}
         """Built-in checks of nodes without ``health`` in the target file; None if a node has none."""
         self._checked_wall_s = dict.fromkeys(self.roles, 0.0)
+        self._created_wall_s = time.time()
         self._reverted_wall_s = 0.0
         self._required_wall_s = 0.0
         """A check that began earlier does not show that the node has recovered."""
@@ -233,7 +236,12 @@ class TargetHealth:
     def _own_check(self, name: str) -> HealthCheck | None:
         if name in self._own_checks and self._own_checks[name] is None:  # a container cannot gain one
             return None
-        check = self._machine.health_check(name)
+        pause = self._machine.nodes[name].settings.get("recheck")
+        if pause and isinstance(self._machine, Containers):
+            since_wall_s = max(self._created_wall_s, self._reverted_wall_s)
+            check = self._machine.recheck(name, float(pause), since_wall_s, may_run=not self.under_fault())
+        else:
+            check = self._machine.health_check(name)
         with self._lock:
             self._own_checks[name] = check
         return check

@@ -117,9 +117,16 @@ class CustomLoad:
     """Runs the user's client, locustfile or URLs as the load. Without ``own``, probes alone judge."""
 
     def __init__(
-        self, own: OwnLoad | None, cluster: Machine, prepared: Prepared, records: RunRecords, promises: Promises | None
+        self,
+        own: OwnLoad | None,
+        cluster: Machine,
+        prepared: Prepared,
+        records: RunRecords,
+        promises: Promises | None,
+        password: str | None = None,
     ) -> None:
         self.started = False
+        self._password = os.environ.get(PASSWORD_VARIABLE, "") if password is None else password
         self._own, self._cluster, self._emit = own, cluster, records.emit
         self._beside = prepared.topology_path.resolve().parent
         self._mounts = [records.run.path.resolve()]
@@ -141,6 +148,7 @@ class CustomLoad:
             settings={name: str(value) for name, value in own.settings.items()} if own else {},
             ports={int(port): destination for port, destination in own.ports.items()} if own else {},
             host=(own.host or "") if own else "", settle_s=own.settle if own else 0.0,
+            aliases=[name.lower() for name in own.aliases] if own else [],
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._drivers: dict[str, Driver] = {}
@@ -207,7 +215,7 @@ class CustomLoad:
 
     def _secrets(self) -> dict[str, str]:
         """The variables with what drivers need, but the orders must not hold."""
-        return {PASSWORD_VARIABLE: os.environ.get(PASSWORD_VARIABLE, "")}
+        return {PASSWORD_VARIABLE: self._password}
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
         """Create a canary beside each driver, which probes the load's nodes through the user's client."""

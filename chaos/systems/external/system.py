@@ -47,7 +47,8 @@ class ExternalSystem(InstrumentedSystem):
 
     name = "external"
 
-    def __init__(self, prepared: Prepared, stop: StopRequest) -> None:
+    def __init__(self, prepared: Prepared, stop: StopRequest, password: str | None = None) -> None:
+        """``password`` is for a shipped client, in place of that in the environment."""
         assert isinstance(prepared.subject, ResolvedTargets)
         self.prepared, self.stop = prepared, stop
         self.targets, self.record = prepared.subject.targets, prepared.subject.record
@@ -62,6 +63,7 @@ class ExternalSystem(InstrumentedSystem):
         self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
+        self._password = password
         self._plug_in: System | None = None
         self._health: TargetHealth | None = None
         self._load: CustomLoad | None = None
@@ -93,6 +95,7 @@ class ExternalSystem(InstrumentedSystem):
         health = TargetHealth(machine, self.targets.roles, emit, self._plug_in)
         self._closing.callback(health.close)
         health.on_unobservable = partial(self.stop.request, "error")
+        health.under_fault = lambda: bool(Journal(self.record.directory).entries())
         health.start()
         self._await_health(health)
         self._health = health
@@ -110,7 +113,7 @@ class ExternalSystem(InstrumentedSystem):
     def _new_load(self) -> CustomLoad:
         own = self.targets.load
         if own is None or not (own.journey or own.locustfile):
-            return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises)
+            return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises, self._password)
         return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check)
 
     def _await_health(self, health: TargetHealth) -> None:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit import stores
 from chaos.audit.analysis import LASTING, Analysis, Suspect
+from chaos.audit.data import stores
+from chaos.audit.data.store_discovery import connect
 from chaos.audit.model import Store
 from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment, tiers
 from chaos.audit.sightings import Record
-from chaos.audit.store_discovery import connect
 from reports.audit.result import Audit, Finding, Outcome, ServiceInfo, Untested
 from reports.phrases import listed
 

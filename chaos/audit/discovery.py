@@ -11,13 +11,14 @@ from functools import partial
 
 from blackstart import Node
 from blackstart.errors import Deviation, InputError
-from chaos.audit import gaps, sockets, stores
+from chaos.audit import gaps, sockets
 from chaos.audit.copy.project import Project, replicas
 from chaos.audit.copy.sandbox import ISOLATED, START_S, Sandbox, address_of, each_container, root_of, trouble_of
+from chaos.audit.data import stores
+from chaos.audit.data.store_discovery import StoreDiscovery
 from chaos.audit.gaps import Gap
-from chaos.audit.journeys import Trials
+from chaos.audit.load.journeys import Trials
 from chaos.audit.model import Layout, Link, Service, Store, Traffic, role_of
-from chaos.audit.store_discovery import StoreDiscovery
 from chaos.machines.docker import engine
 from chaos.machines.docker.containers import health_of
 from chaos.machines.docker.sharing import Inspected

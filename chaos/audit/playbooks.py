@@ -8,10 +8,10 @@ from typing import Any
 import yaml
 
 from chaos.audit.analysis import can_hang, is_cache_outage
+from chaos.audit.data.stores import client_of
 from chaos.audit.model import Layout, role_of
 from chaos.audit.routes import slow_above_s
 from chaos.audit.series import Experiment, tiers
-from chaos.audit.stores import client_of
 from chaos.engine.records import written
 from loadgen.distributions import KEYS_MAX
 

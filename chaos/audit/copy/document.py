@@ -9,7 +9,7 @@ from typing import Any
 from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, KEPT, used
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.storage import Mount, Storage
-from chaos.audit.stores import client_of, kind_by_image
+from chaos.audit.data.stores import client_of, kind_by_image
 
 IMAGE_LABEL = "blackstart.audit"
 QUICK_CHECKS = {"interval": "2s", "retries": 1000}

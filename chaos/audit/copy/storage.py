@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from chaos.audit.copy.project import Project, Service, replicas
-from chaos.audit.stores import kind_by_image
+from chaos.audit.data.stores import kind_by_image
 
 Mount = dict[str, Any]
 

@@ -16,10 +16,10 @@ from blackstart.claims import Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit.auditor import Auditor
 from chaos.audit.discovery import expected
+from chaos.audit.load.traffic import traffic_of
 from chaos.audit.model import Traffic
 from chaos.audit.runner import targets_on
 from chaos.audit.series import chosen, conceivable, series
-from chaos.audit.traffic import traffic_of
 from chaos.commands.compose import show
 from chaos.commands.compose.options import (
     RECOVERY_S,

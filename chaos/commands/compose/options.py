@@ -16,9 +16,9 @@ from chaos.audit.copy import project
 from chaos.audit.copy.firewall import ALLOWANCES
 from chaos.audit.copy.sandbox import private_copy, refuse_unsafe
 from chaos.audit.gaps import Gap
+from chaos.audit.load.traffic import traffic_of
 from chaos.audit.model import Traffic
 from chaos.audit.runner import Runner
-from chaos.audit.traffic import traffic_of
 from chaos.commands.operating.suite import signals_interrupt
 from chaos.commands.terminal import console
 from chaos.nemesis.lockout import refuse_if_locked

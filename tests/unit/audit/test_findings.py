@@ -9,9 +9,9 @@ from blackstart._shared.documents.variables import Variables
 from chaos import playbook
 from chaos.audit import scaffold
 from chaos.audit.analysis import Analysis, can_hang
+from chaos.audit.data.stores import kind_by_image, logins, safe_command
 from chaos.audit.model import Traffic
 from chaos.audit.series import Experiment
-from chaos.audit.stores import kind_by_image, logins, safe_command
 from chaos.systems.external import file
 from loadgen.clients.base import Login
 from reports.audit.render import publish

@@ -14,7 +14,7 @@ import pytest
 from blackstart import Node
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
-from chaos.audit.traffic import traffic_of
+from chaos.audit.load.traffic import traffic_of
 from loadgen.custom.recorder import ORDERS_VARIABLE, Orders
 from loadgen.custom.urls import get, routes_of
 from tests.helpers.places import ROOT

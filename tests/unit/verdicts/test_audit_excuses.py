@@ -7,10 +7,10 @@ import pytest
 
 from blackstart.claims import Stop
 from chaos.audit import gaps
+from chaos.audit.data.store_discovery import StoreDiscovery
 from chaos.audit.model import Store
 from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
-from chaos.audit.store_discovery import StoreDiscovery
 from loadgen.clients.base import Persistence
 from reports.audit import render
 from reports.audit.render import notes

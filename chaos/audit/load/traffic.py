@@ -14,8 +14,8 @@ from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.gaps import Gap
+from chaos.audit.load.openapi import routes_in
 from chaos.audit.model import Traffic
-from chaos.audit.openapi import routes_in
 from chaos.journeys.draft import file_name
 from chaos.journeys.from_specification import journeys_of
 from chaos.journeys.specification import Specification

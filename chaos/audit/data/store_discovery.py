@@ -9,8 +9,9 @@ from pathlib import PurePosixPath
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import Deviation
-from chaos.audit import gaps, stores
+from chaos.audit import gaps
 from chaos.audit.copy.sandbox import Sandbox, address_of, root_of
+from chaos.audit.data import stores
 from chaos.audit.gaps import CACHE_LABEL, Gap
 from chaos.audit.model import Store
 from chaos.machines.agent.host import HostError

@@ -1,0 +1,1 @@
+"""The data of a private copy: stores, queues, volumes, and what lies outside of them."""

@@ -84,7 +84,7 @@ class Excuse(Enum):
 
     CACHE = (
         "A cache may lose writes.",
-        "A Redis that merely has no volume: whether it is a cache is untested until a label says so.",
+        "A Redis that receives the commands of a queue, or of which nothing shows that it is a cache.",
     )
     ENTRY_SERVICE = (
         "Requests may hang while the very service that they are sent to is paused.",
@@ -109,6 +109,19 @@ class Excuse(Enum):
     SEEN_ONCE = (
         "A hang, an overload or a dependency on a cache that showed in only one of three plays is untested.",
         "Lost writes, or a service or route that stayed down, which are findings if seen once.",
+    )
+    SIDE_BY_SIDE = (
+        "What a play shows beside other copies does not count if it is slowness or the processors were all in use; the "
+        "experiment is played again alone.",
+        "Lost, duplicated or damaged data, and whatever the play that runs alone shows.",
+    )
+    RATE_LIMIT = (
+        "If the application turns the load away with 429 or refuses its login, the play is repeated on a new copy.",
+        "The same in the first play on a new copy, beside lost data, or beside any other error.",
+    )
+    DISPOSABLE_FILES = (
+        "Logs, caches, static and temporary files may lie outside a volume, and need no journey to judge their loss.",
+        "A SQLite database, even in a temporary directory, unless its path calls it a cache.",
     )
     FINISHED_JOB = (
         "A service that exits with 0 is a job that is done, and gets no experiments.",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from statistics import mode
 from typing import NamedTuple
@@ -9,10 +10,10 @@ from typing import NamedTuple
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.model import Layout, Traffic
 from chaos.audit.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
-from chaos.audit.series import SILENT, Experiment
+from chaos.audit.series import RECREATE, SILENT, Experiment
 from loadgen.custom.ports import host_and_port
 from loadgen.custom.urls import routes_of
-from reports.audit.result import Untested
+from reports.audit.result import Cell, Untested
 from reports.checkers.journey import fates_in_words
 from reports.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
 from reports.phrases import shortened
@@ -24,6 +25,9 @@ LASTING = ("down", "recovery", "overload")
 """The kinds of finding that outlast the fault."""
 FATES_OF_KIND = {"loss": (LOST, NEVER_FINISHED), "duplicate": (DUPLICATED,), "late": (LATE,)}
 """The kinds of finding that a journey can show."""
+NOT_RUNNING = "not running"
+REFUSAL = re.compile(r"HTTP 429|\blogin: .*HTTP [234]\d\d")
+"""In an error: the application turns the load away on purpose, as at a rate limit."""
 
 
 class Suspect(NamedTuple):
@@ -53,9 +57,13 @@ def _is_entry(experiment: Experiment, layout: Layout, route: str = "") -> bool:
 
 
 def _ports_of(traffic: Traffic, route: str) -> list[int]:
-    """The published ports that a route is sent to, or that any is if the route is not one of the URLs."""
+    """The ports of localhost that a route is sent to; without a route, those that any is."""
     urls = routes_of(list(traffic.urls))
-    sent_to = [urls[route]] if route in urls else [*traffic.urls, traffic.host]
+    sent_to = [*traffic.urls, traffic.host]
+    if route in urls:
+        sent_to = [urls[route]]
+    elif route and traffic.host:
+        sent_to = [traffic.host]
     ports = []
     for url in sent_to:
         if url and not url.startswith("/"):
@@ -78,7 +86,7 @@ def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:
 
 def services_to_blame(hit: str, down: Mapping[str, str]) -> list[str]:
     """The services whose failure explains why the others in ``down`` are unhealthy."""
-    dead = [name for name, why in down.items() if "not running" in why]
+    dead = [name for name, why in down.items() if NOT_RUNNING in why]
     if hit in dead:
         return [hit]
     if dead:
@@ -99,14 +107,22 @@ class Analysis:
         self.seen = seen
         self._layout = layout
         self._timeout_s = timeout_s
-        self._waited_in_full = seen.waited_s >= recovery_s
-        usual_s = {} if experiment.writes else layout.usual_s
-        self._routes = {name: Route(name, usual_s[name], seen, timeout_s) for name in usual_s}
-        self.cells = {name: route.cell(can_hang=self._can_hang(name)) for name, route in self._routes.items()}
+        self._waited_in_full = seen.is_final or seen.waited_s >= recovery_s
+        self._routes = {name: Route(name, layout.usual_s[name], seen, timeout_s) for name in self._route_names()}
+        self.cells: dict[str, Cell] = {}
+        if not experiment.writes:
+            self.cells = {name: route.cell(can_hang=self._can_hang(name)) for name, route in self._routes.items()}
         self.suspects: list[Suspect] = []
         self.excused: list[Excused] = []
         self.untested: list[Untested] = []
+        self.is_refused = self._is_refused()
+        """Whether the load has used up something, such as the logins of a day, so that the copy is of no more use."""
+        if self.is_refused:
+            self.trouble = seen.trouble or "the application turns the load away, as at a rate limit"
+            self.excused.append(Excuse.RATE_LIMIT.of(f"in {experiment.name}, {self.trouble}"))
+            return
         if not seen.trouble:
+            self._judge_files()
             self._judge_writes()
             self._judge_journey()
             self._judge_aftermath()
@@ -114,14 +130,32 @@ class Analysis:
             self._judge_cache()
         self.trouble = seen.trouble or self._missing_evidence()
 
+    def _route_names(self) -> list[str]:
+        if self.experiment == RECREATE or self.experiment.uses_client(self._layout):
+            return []
+        if self.experiment.writes:
+            return [name for name in self._layout.usual_s if name in self.seen.requests]
+        return list(self._layout.usual_s)
+
+    def _is_refused(self) -> bool:
+        """On a new copy, which has had no other load, a refusal is taken for an effect of the fault."""
+        seen = self.seen
+        has_lost_data = seen.corrupt or seen.vanished or (seen.journey is not None and seen.journey.result == "failed")
+        if seen.is_first or seen.down or has_lost_data:
+            return False
+        if seen.trouble:
+            return REFUSAL.search(seen.trouble) is not None
+        errors = [error for route in self._routes.values() for error in errors_of(route.tail)]
+        return bool(errors) and all(map(REFUSAL.search, errors))
+
     def _can_hang(self, route: str) -> bool:
         return can_hang(self.experiment, self._layout, route)
 
     def _missing_evidence(self) -> str:
         if any(suspect.conclusive or suspect.lasting for suspect in self.suspects):
             return ""
-        if self.experiment.writes:
-            return "" if self.seen.writes else "the acknowledged writes could not be checked"
+        if self.experiment.writes and not (self.seen.writes or self.seen.journey):
+            return "the acknowledged writes could not be checked"
         if self.seen.journey is not None and self.seen.journey.result == "unknown":
             return f"the journey's writes could not be checked: {self.seen.journey.why}"
         routes = self._routes.values()
@@ -129,9 +163,23 @@ class Analysis:
             return "no request was sent during the fault"
         if routes and not any(route.tail for route in routes):
             return "no request was sent after the fault"
-        if any(route.is_overloaded() for route in routes):
+        if self._overloaded():
             return "routes stayed slow afterwards, but the host was busy"
         return ""
+
+    def _judge_files(self) -> None:
+        title = self.experiment.title
+        if damaged := self.seen.corrupt:
+            what = (
+                f"After {title}, {shortened(list(damaged))} fails SQLite's integrity check: {mode(damaged.values())}."
+            )
+            self.suspects.append(Suspect(f"corrupt:{self.experiment.service}", what, (self.experiment.service,)))
+        for name, how in self.seen.vanished.items():
+            owner = "the project" if name == "all" else name
+            what = f"After 'compose down' and 'up', {owner} has lost its data: {how}."
+            self.suspects.append(Suspect(f"ephemeral:{name}", what, (name,)))
+        for label, why in self.seen.doubts.items():
+            self.untested.append(Untested(f"untested:{label}", f"when {title}: {why}", blocks=True))
 
     def _judge_writes(self) -> None:
         name, writes = self.experiment.service, self.seen.writes
@@ -157,6 +205,8 @@ class Analysis:
     def _judge_aftermath(self) -> None:
         """Only the worst symptom is a suspect, because it explains the others."""
         cause = self.experiment.service or "all"
+        if self.experiment == RECREATE:
+            cause = RECREATE.name
         if self.seen.down:
             for name in services_to_blame(cause, self.seen.down):
                 suspect = f"down:{name}" if name == cause else f"down:{name}:after:{cause}"
@@ -170,19 +220,27 @@ class Analysis:
         if unseen := self._routes_that(Route.last_seen_failing):
             why = f"after {self.experiment.title}, {shortened(unseen)} had failed and was not requested again"
             self.untested.append(Untested(f"untested:recovery:{cause}", why, blocks=True))
-        if slow := self._routes_that(Route.is_overloaded):
+        if slow := self._overloaded():
             symptom = f"requests for {shortened(slow)} still take over five times as long"
             if self.seen.busy_host:
                 self.excused.append(Excuse.BUSY_HOST.of(f"after {self.experiment.title}, {symptom}"))
             else:
                 self._suspect_lasting(f"overload:{cause}", symptom, slow)
 
+    def _overloaded(self) -> list[str]:
+        if self.experiment.writes:  # the journeys then write far more often than when their usual time was measured
+            return []
+        return self._routes_that(Route.is_overloaded)
+
     def _routes_that(self, condition: Callable[[Route], bool]) -> list[str]:
         return [name for name, route in self._routes.items() if condition(route)]
 
     def _suspect_lasting(self, suspect: str, symptom: str, affected: Sequence[str], detail: str = "") -> None:
         what = f"After {self.experiment.title}, {symptom} {self.seen.waited_s:.0f} s later{detail}."
-        self.suspects.append(Suspect(suspect, what, tuple(affected), self._waited_in_full))
+        if self.seen.is_final and NOT_RUNNING in detail:
+            what = f"After {self.experiment.title}, {affected[0]} has exited, and nothing starts it again."
+        is_conclusive = self._waited_in_full or self.experiment == RECREATE
+        self.suspects.append(Suspect(suspect, what, tuple(affected), is_conclusive))
 
     def _failing(self, requests: Mapping[str, Sequence[Request]], when: str) -> dict[str, str]:
         """The most frequent error of each route that has more than a few."""
@@ -207,6 +265,8 @@ class Analysis:
                 routes[route.waiting()].append(route_name)
             elif route.waiting() is not Waiting.ENDED:
                 at_the_entry.append(route_name)
+        for waiting in (Waiting.HUNG, Waiting.RELEASED):
+            routes[waiting] = self._without_bystanders(routes[waiting])
         if at_the_entry:
             self.excused.append(Excuse.ENTRY_SERVICE.of(f"while {title}, the requests sent to it wait"))
         if hung := routes[Waiting.HUNG]:
@@ -221,11 +281,24 @@ class Analysis:
                 Untested(f"untested:hang:{name}", why, blocks=True, excused=(Excuse.QUEUEING.of(why),))
             )
 
+    def _without_bystanders(self, waiting: list[str]) -> list[str]:
+        """Of routes that wait, those that would do so without the audit's many requests for a health check's URL."""
+        layout = self._layout
+        if layout.health_routes.isdisjoint(waiting):
+            return waiting
+        links = {link for link in layout.links if link[1] == self.experiment.service}
+        return [
+            name for name in waiting if name in layout.health_routes or links & layout.links_of_route.get(name, links)
+        ]
+
     def _judge_cache(self) -> None:
         if not is_cache_outage(self.experiment, self._layout):
             return
-        # Requests that hang are a finding of their own.
-        during = {name: route.during for name, route in self._routes.items() if self.cells[name].effect != "hangs"}
+        during = {}
+        for name, cell in self.cells.items():
+            # Requests that hang are a finding of their own, and a health check is there to report an outage.
+            if cell.effect != "hangs" and name not in self._layout.health_routes:
+                during[name] = self._routes[name].during
         if failing := self._failing(during, "during the fault"):
             what = f"requests for {shortened(list(failing))} fail ({mode(failing.values())})"
             what = f"When {self.experiment.title}, {what}, although it is only a cache."
@@ -234,6 +307,10 @@ class Analysis:
     def shows_timeouts(self, routes: Sequence[str]) -> bool:
         """Whether requests for each of these routes met the fault, and none hung."""
         return all(self._routes[name].times_out() for name in routes)
+
+    @property
+    def spoils_the_copy(self) -> bool:
+        return self.recovery_s() is None or bool(self.seen.corrupt or self.seen.vanished or self.seen.doubts)
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all services were healthy and no request failed; None if that never came."""

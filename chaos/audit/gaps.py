@@ -11,8 +11,6 @@ from chaos.audit.model import Layout, Link, Store
 from chaos.audit.series import Experiment
 from reports.audit.result import Untested
 
-CACHE_LABEL = "blackstart.cache"
-
 
 class Gap(NamedTuple):
     """Something that the audit is for, and cannot test."""
@@ -48,8 +46,11 @@ def _on_process(name: str) -> list[Experiment]:
     return [Experiment("crash", name), Experiment("pause", name), Experiment("restart", name)]
 
 
-def of_writes(name: str, store: Store, why: str, *, has_image: bool) -> Gap:
+def of_writes(name: str, store: Store, *, has_image: bool) -> Gap:
     """The gap of a store whose lost writes cannot be counted."""
+    why = f"{store.why_no_client}; give a --journey that writes to it"
+    if not store.data:
+        why = "disk faults need its data on a volume that no other container uses, with no mount below it"
     gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name))
     if store.cache:
         return gap._replace(excuse=Excuse.CACHE.of(f"lost writes of {name} are not counted"))
@@ -58,11 +59,10 @@ def of_writes(name: str, store: Store, why: str, *, has_image: bool) -> Gap:
     return gap
 
 
-def of_doubtful_cache(name: str) -> Gap:
-    why = (
-        f"{name} has no volume, and may be a cache or a store that loses its data; label it {CACHE_LABEL}=true or false"
-    )
-    return Gap(f"persistence:{name}", why, _on_data(name))
+def are_counted(name: str, layout: Layout) -> bool:
+    """Whether a client or a journey counts the writes that a store loses in a power cut."""
+    takes_a_journey = any(called == name for _, called in layout.write_links)
+    return layout.has_client(name) or (takes_a_journey and bool(layout.services[name].disks()))
 
 
 def of_exited(name: str, *, publishes: bool) -> Gap:
@@ -77,22 +77,62 @@ def of_health(name: str) -> Gap:
     return Gap(f"health:{name}", why, _on_process(name))
 
 
-def of_volume(name: str, path: str) -> Gap:
-    why = f"{name} writes to {path}, which never loses power: only the volumes of known data stores do"
-    return Gap(f"volume:{name}:{path}", why, [Experiment("power-off", name), Experiment("disk-full", name)])
+def _on_volume(name: str) -> list[Experiment]:
+    return [Experiment("power-off", name), Experiment("disk-full", name), *_on_data(name)]
+
+
+def of_volume(name: str, path: str, *, is_optional: bool) -> Gap:
+    why = f"what {name} loses of {path} in a power cut is not counted; give a --journey that writes there"
+    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=is_optional)
+
+
+def of_disposable_volume(name: str, path: str) -> Gap:
+    why = f"{name} writes only logs, caches or the like to {path}, so what a power cut loses there is not counted"
+    return Gap(f"volume:{name}:{path}", why, excuse=Excuse.DISPOSABLE_FILES.of(why))
+
+
+def of_unwritten_volume(name: str, path: str, *, has_journeys: bool) -> Gap:
+    why = f"{name} writes nothing to {path} under this load; give a --journey that makes it"
+    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=has_journeys)
+
+
+def of_volume_without_disk(name: str, path: str) -> Gap:
+    why = f"{name} writes to {path}, which cannot lose power: it is a file, overlaps with a mount, or has replicas"
+    return Gap(f"volume:{name}:{path}", why, _on_volume(name))
+
+
+def of_database(name: str, path: str, why: str) -> Gap:
+    return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", _on_volume(name))
+
+
+def advice_for(name: str) -> str:
+    """What to add so that the load reaches a service."""
+    return f"add a --url or a --journey that uses {name}"
 
 
 def of_load(layout: Layout, declared: Collection[Link]) -> Iterator[Gap]:
     """The dependencies and data stores that the load does not reach, so that their faults show nothing."""
+    at_work = layout.consumers | layout.pollers
     idle = set()
-    for caller, name in declared:
-        if {caller, name} <= layout.services.keys() and not layout.links.get((caller, name)):
-            why = f"{caller} depends on {name}, but sends it nothing under this load; add a route that uses it"
-            yield Gap(f"link:{caller}:{name}", why, [*_on_process(name), Experiment("cut", name, caller)])
-            idle.add(name)
+    for link in declared:
+        caller, name = link
+        if not {caller, name} <= layout.services.keys() or link in at_work or layout.is_loaded(link):
+            continue
+        why = f"{caller} depends on {name}, but does not use it under this load; {advice_for(name)}"
+        gap = Gap(f"link:{caller}:{name}", why, [*_on_process(name), Experiment("cut", name, caller)])
+        if layout.store_of(name) is None and not _serves(caller, layout):
+            # Such as a worker that starts after the web service, which migrates the database.
+            gap = gap._replace(is_optional=True)
+        yield gap
+        idle.add(name)
     if not layout.traffic:
         return
-    used = {name for (_, name), rate in layout.links.items() if rate}
+    used = {link[1] for link in layout.links if layout.is_loaded(link)}
     for name, service in layout.services.items():
         if service.store is not None and name not in used | idle:
-            yield Gap(f"load:{name}", f"the load does not reach {name}; add a route that uses it", _on_process(name))
+            yield Gap(f"load:{name}", f"the load does not reach {name}; {advice_for(name)}", _on_process(name))
+
+
+def _serves(name: str, layout: Layout) -> bool:
+    """Whether a service may answer requests of users."""
+    return bool(layout.services[name].port) and all(worker != name for worker, _ in layout.consumers)

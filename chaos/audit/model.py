@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from blackstart.nodes import CLIENT
 from loadgen.clients.base import Persistence
 
 Link = tuple[str, str]
 """A service, and one that it calls."""
+ROUTE_RATE = 5.0
+LOADED_RATE = 0.4
+"""The packets a second that a load adds to a link at least, if it uses it."""
 
 
 def role_of(service: str) -> str:
@@ -30,6 +33,23 @@ class Store:
     settings: Mapping[str, str] | None = None
     password: str = field(default="", repr=False)
     persistence: Persistence = field(default_factory=Persistence)
+    why_no_client: str = ""
+    is_queue: bool = False
+    purpose: str = ""
+    """What a server that is often a cache counts as, and why: ``a queue, because it receives BRPOP``."""
+
+
+@dataclass(frozen=True)
+class Volume:
+    """A volume that a service has written to, and whose power can be cut."""
+
+    path: str
+    sharers: tuple[str, ...] = ()
+    """The other services that mount it."""
+    databases: tuple[str, ...] = ()
+    """Its SQLite files that are intact without a fault."""
+    has_data: bool = True
+    """False if it has only logs, caches and the like."""
 
 
 @dataclass(frozen=True)
@@ -40,6 +60,14 @@ class Service:
     has_health_check: bool = False
     port: int = 0
     store: Store | None = None
+    volumes: tuple[Volume, ...] = ()
+    """Other than the store's ``data``."""
+
+    def disks(self) -> list[Volume]:
+        """All its volumes whose power can be cut, the most important first."""
+        if self.store is not None and self.store.data:
+            return [Volume(self.store.data), *self.volumes]
+        return list(self.volumes)
 
 
 @dataclass(frozen=True)
@@ -55,6 +83,12 @@ class Traffic:
     """Their texts by file name."""
     generated: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The journeys that are left out if they do not prove themselves, each with the paths that only it can request."""
+    aliases: tuple[str, ...] = ()
+    """Host names that stand for localhost."""
+    follows_links: bool = False
+    """Whether discovery may request URLs that only the application has named, in its pages or its OpenAPI file."""
+    generates: bool = False
+    """Whether it may make journeys from an OpenAPI file that it finds."""
 
     def __bool__(self) -> bool:
         return bool(self.urls or self.locustfile or self.journeys)
@@ -64,8 +98,18 @@ class Traffic:
         return {port: f"{role_of(service)}:{inside}" for port, (service, inside) in self.ports.items()}
 
     def services(self) -> set[str]:
-        """The services that publish a port."""
+        """The services that the load may be sent to."""
         return {service for service, _ in self.ports.values()}
+
+    def reaching(self, service: str, inside: int) -> tuple[Traffic, int]:
+        """The traffic with a port of localhost for a service's port, published or not; and that port."""
+        for port, destination in self.ports.items():
+            if destination == (service, inside):
+                return self, port
+        port = inside
+        while port in self.ports:
+            port += 1
+        return replace(self, ports={**self.ports, port: (service, inside)}), port
 
 
 @dataclass
@@ -80,7 +124,37 @@ class Layout:
     """Without a fault."""
     write_links: set[Link] = field(default_factory=set)
     """The links that a journey's write uses."""
+    idle: Mapping[Link, float] = field(default_factory=dict)
+    """Packets with requests per second, without any load."""
+    links_of_route: Mapping[str, set[Link]] = field(default_factory=dict)
+    """The links that each URL was measured to use."""
+    health_routes: set[str] = field(default_factory=set)
+    """The routes that in production only a health check requests."""
+    route_rate: float = ROUTE_RATE
+    """Requests a second for each route and journey."""
+    write_rate: float = ROUTE_RATE
+    """Writes a second while the journeys are the only load."""
+    consumers: set[Link] = field(default_factory=set)
+    """The workers, each with the queue that it takes jobs from."""
+    pollers: set[Link] = field(default_factory=set)
+    """The services without a port that keep asking a store for something, each with that store."""
+    undeclared: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """By service, the data that lies outside the declared volumes: a store's directory, or SQLite files."""
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""
         return self.services[service].store if service in self.services else None
+
+    def has_client(self, service: str) -> bool:
+        """Whether a service is a store whose lost writes a shipped client can count."""
+        store = self.store_of(service)
+        return store is not None and store.settings is not None and bool(store.data)
+
+    def routes_over(self, link: Link) -> list[str]:
+        return [route for route, links in self.links_of_route.items() if link in links]
+
+    def is_loaded(self, link: Link) -> bool:
+        """Whether the load uses a link. Heartbeats and polling do not count."""
+        if link in self.write_links or self.routes_over(link):
+            return True
+        return self.links.get(link, 0.0) >= 1.5 * self.idle.get(link, 0.0) + LOADED_RATE

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
+from statistics import fmean
 
 from msgspec.structs import replace
 
-from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model import Layout, role_of
+from chaos.audit.playbooks import WRITABLE
 from chaos.audit.routes import TAIL_S, Observation, Request
 from chaos.engine.game import GameDay
 from chaos.systems.external.aftermath import RECOVERED
@@ -18,14 +20,19 @@ from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
 from reports.rundir import CheckResult, Event, Verdict
 from reports.rundir.history import REQUEST
+from reports.rundir.host import HostSample
 
-LOG_LINES = 3
+CROWDED_SHARE, CROWDED_SAMPLES = 0.9, 3
+"""A machine is crowded if so much of its processor time is in use for so many seconds in a row."""
 
 
-def observe(game: GameDay, verdict: Verdict, sandbox: Sandbox, layout: Layout) -> Observation:
+def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layout: Layout) -> Observation:
     evidence = gather(game.run)
-    redact = sandbox.project.redact
     seen = Observation(f"runs/{game.run.path.name}")
+    seen.logs = _logs(game, layout)
+    seen.crowded = _was_crowded(evidence.host)
+    seen.cores = processors() * fmean([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
+    seen.requests = _requests_by_route(evidence, redact)
     if trouble := _why_it_proves_nothing(game, verdict, evidence):
         seen.trouble = redact(trouble)
         return seen
@@ -35,16 +42,44 @@ def observe(game: GameDay, verdict: Verdict, sandbox: Sandbox, layout: Layout) -
     seen.healthy_s = max(_times(events, event="node", state="up"))
     seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))
     seen.busy_host = HostPressure(evidence.host).covers((seen.ended_s - TAIL_S, seen.ended_s))
-    seen.requests = _requests_by_route(evidence, redact)
     checks = {check.name: check for check in verdict.checks}
     seen.down = _services_down(game, checks[RECOVERED], events, layout)
-    seen.logs = {name: sandbox.log_tail(name, LOG_LINES) for name in seen.down}
     durability = checks["durability"]
     if durability.result in ("ok", "failed"):
         seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)
     if checks[JOURNEY].result != "skipped":
         seen.journey = replace(checks[JOURNEY], why=redact(checks[JOURNEY].why))
     return seen
+
+
+def processors() -> int:
+    """Of the machine, to which the shares of its samples refer."""
+    return os.cpu_count() or 1
+
+
+def _was_crowded(samples: Sequence[HostSample]) -> bool:
+    in_a_row = 0
+    for sample in samples:
+        is_full = sample.own + sample.other + sample.steal + sample.unattributed >= CROWDED_SHARE
+        in_a_row = in_a_row + 1 if is_full else 0
+        if in_a_row == CROWDED_SAMPLES:
+            return True
+    return False
+
+
+def _service_of_node(game: GameDay, layout: Layout) -> dict[str, str]:
+    by_role = {role_of(name): name for name in layout.services}
+    return {node.name: by_role[node.role] for node in game.plan.nodes}
+
+
+def _logs(game: GameDay, layout: Layout) -> dict[str, str]:
+    """What each service has printed, as the run has kept it."""
+    logs: dict[str, str] = {}
+    for node, service in _service_of_node(game, layout).items():
+        file = game.run.nodes / f"{node}.err"
+        if file.exists():
+            logs[service] = logs.get(service, "") + file.read_text(errors="replace")
+    return logs
 
 
 def _why_it_proves_nothing(game: GameDay, verdict: Verdict, evidence: Evidence) -> str:
@@ -80,11 +115,10 @@ def _requests_by_route(evidence: Evidence, redact: Callable[[str], str]) -> dict
 
 def _services_down(game: GameDay, recovered: CheckResult, events: Sequence[Event], layout: Layout) -> dict[str, str]:
     """The services that had not come back at the end, each with the reason."""
-    by_role = {role_of(name): name for name in layout.services}
-    service_of = {node.name: by_role[node.role] for node in game.plan.nodes}
+    service_of = _service_of_node(game, layout)
     down = {}
     # A store may pass its health check and still refuse writes.
-    if any(event.get("name") == "writable" and not event["ok"] for event in events):
+    if any(event.get("name") == WRITABLE and not event["ok"] for event in events):
         down = dict.fromkeys(service_of.values(), "it takes no writes")
     for finding in recovered.findings:
         node, _, why = finding["what"].partition(": ")

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import math
+import re
 from typing import Any
 
 import yaml
 
 from chaos.audit.analysis import can_hang, is_cache_outage
 from chaos.audit.data.stores import client_of
-from chaos.audit.model import Layout, role_of
+from chaos.audit.load.choosing import WRITE_RATE_MAX
+from chaos.audit.model import Layout, Volume, role_of
 from chaos.audit.routes import slow_above_s
-from chaos.audit.series import Experiment, tiers
+from chaos.audit.series import RECREATE, Experiment, tiers
 from chaos.engine.records import written
+from chaos.systems.external.file import NO_DATA
 from loadgen.distributions import KEYS_MAX
 
 PROJECT_VARIABLE = "BLACKSTART_PROJECT"
@@ -21,32 +24,47 @@ DELAY_S = 0.3
 STOP_S, TIER_S = 11.0, 7.0
 """In ``restart-all``, callers stop first, lest they die by themselves. They start first too, but only after the time
 that Docker gives the others to stop."""
-OVERHEAD_S = 7.0
-RATE_A_ROUTE, RATE_MAX, LOCUST_USERS = 5, 40, 10
+OVERHEAD_S = 4.0
+RATE_MAX, LOCUST_USERS = 40, 10
+RECREATE_S = 15.0
 JOURNEY_USERS = 4
 """Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
 LOST_PERCENT, LOST_S = 30, 8.0
 """Not all responses are lost, or no transaction would get as far as its commit."""
+
+WRITABLE = "writable"
 
 Document = dict[str, Any]
 
 
 def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Document:
     """The target file, without the project's name."""
-    if experiment.writes:
+    if experiment.uses_client(layout):
         return _store_target_file(experiment.service, layout)
-    document: Document = {"nodes": {role_of(name): _node(name, layout) for name in layout.services}}
+    nodes = {role_of(name): _node(name, layout) for name in layout.services}
+    if disk := experiment.disk(layout):
+        nodes[role_of(experiment.service)] |= _on_disk(disk)
+        for name in disk.sharers:
+            nodes[role_of(name)]["data"] = NO_DATA
+    document: Document = {"nodes": nodes}
     traffic = layout.traffic
     if traffic:
         source = {
-            "urls": list(traffic.urls),
+            "urls": [] if experiment.writes else list(traffic.urls),
             "journey": list(traffic.journeys),
             "locustfile": traffic.locustfile,
             "host": traffic.host,
+            "aliases": list(traffic.aliases),
         }
         load = {field: value for field, value in source.items() if value}
         document["load"] = {**load, "ports": traffic.destinations(), "timeout": timeout_s}
     return document
+
+
+def _on_disk(disk: Volume) -> Document:
+    if disk.sharers:
+        return {"data": disk.path, "data-shared-with": list(disk.sharers)}
+    return {"data": disk.path}
 
 
 def _store_target_file(name: str, layout: Layout) -> Document:
@@ -64,10 +82,13 @@ def _store_target_file(name: str, layout: Layout) -> Document:
 def _node(name: str, layout: Layout) -> Document:
     service = layout.services[name]
     node: Document = {"service": name}
-    if service.port and not service.has_health_check:
+    if service.has_health_check:
+        node["recheck"] = client_of(service.store.kind if service.store else "").recheck_s
+    elif service.port:
         node["health"] = {"tcp": service.port}
-    if service.store and service.store.data:
-        node["data"] = service.store.data
+    disks = service.disks()
+    if disks and not disks[0].sharers:
+        node["data"] = disks[0].path
     return node
 
 
@@ -94,28 +115,33 @@ def playbook(
 
 def duration_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float:
     """About how long the experiment takes if it finds nothing."""
+    if experiment == RECREATE:
+        return RECREATE_S
     _, method = _method(experiment, layout, timeout_s)
     _, before_s = _load(experiment, layout)
-    longest_s: float = max(action["for"] for action in method)
+    longest_s: float = max(action.get("at", 0) + action["for"] for action in method)
     return before_s + longest_s + AFTER_S + OVERHEAD_S
 
 
 def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
     """The load, and how long it runs before the fault."""
     store = layout.store_of(experiment.service)
-    if experiment.writes and store is not None:
+    if store is not None and experiment.uses_client(layout):
         if client_of(store.kind).workload == "queue":
             # Slowly, so that one queue lasts until the fault.
             return {"rate": 20, "users": 8, "keys": 1}, 10.0
         # With so many keys, no later write hides a lost one.
         return {"profile": "puts", "rate": 100, "users": 8, "keys": KEYS_MAX}, BEFORE_S
+    if experiment.writes:
+        rate = min(layout.write_rate * len(layout.traffic.journeys), WRITE_RATE_MAX)
+        return {"rate": rate, "users": JOURNEY_USERS}, BEFORE_S + 1
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
-    before_s = BASELINE_S if experiment.fault == "baseline" else BEFORE_S
+    before_s = BEFORE_S
     routes = len(layout.traffic.urls) + len(layout.traffic.journeys)
     if not routes:
         return {}, before_s
-    load = {"rate": min(RATE_A_ROUTE * routes, RATE_MAX)}
+    load = {"rate": min(round(layout.route_rate * routes, 1), RATE_MAX)}
     if layout.traffic.journeys:
         load["users"] = JOURNEY_USERS
     return load, before_s
@@ -125,7 +151,9 @@ def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Do
     """They end the wait for recovery, and make the playbook fail by itself where the audit has a finding."""
     probes = [{"name": "healthy", "query": "redundancy", "tolerance": ">= 1"}]
     if experiment.writes:
-        return [*probes, {"name": "writable", "query": "operations-per-second", "tolerance": ">= 1"}]
+        # A store that is not writable is down. If a journey is not writing, any service may be at fault.
+        name = WRITABLE if experiment.uses_client(layout) else "writing"
+        return [*probes, {"name": name, "query": "operations-per-second", "tolerance": ">= 1"}]
     if not layout.usual_s:
         return probes
     available = f">= {_least_availability(layout)}"
@@ -135,7 +163,7 @@ def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Do
     if can_hang(experiment, layout):
         tolerance = f"p99.9 < {timeout_s * 950:.0f}ms"
         probes.append({"name": "no-hang", "query": "latency", "tolerance": tolerance, "mode": "continuous"})
-    if is_cache_outage(experiment, layout):
+    if is_cache_outage(experiment, layout) and not layout.health_routes:
         probes.append({"name": "without-cache", "query": "availability", "tolerance": available, "mode": "continuous"})
     return probes
 
@@ -156,12 +184,19 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         return _restart_all(layout)
     # A link is that to every replica; other faults strike one, so that the rest can show that they take over.
     mode = "all" if experiment.caller else "one"
-    target = {"select": f"role={role_of(experiment.service)}", "mode": mode}
+    target: Document = {"select": f"role={role_of(experiment.service)}", "mode": mode}
     action = _action(experiment.fault, experiment.fault, "victim")
     if experiment.caller:
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
-    return {"victim": target}, [action]
+    targets, method = {"victim": target}, [action]
+    disk = experiment.disk(layout)
+    if disk is not None and disk.sharers and experiment.fault == "power-off":
+        # They are on one machine, or they could not share a volume.
+        targets["victim"] = {"select": [f"role={role_of(name)}" for name in (experiment.service, *disk.sharers)]}
+    if experiment.restarts:
+        method.append(_action("restart", "restart", "victim") | {"at": action["for"] + BRIEF_S, "for": 1.0})
+    return targets, method
 
 
 def _action(name: str, fault: str, targets: str) -> Document:
@@ -211,9 +246,16 @@ def as_yaml(document: Document) -> str:
     return str(yaml.safe_dump(written(document), sort_keys=False, allow_unicode=True, width=120))
 
 
-def file_names(experiment: Experiment) -> tuple[str, str]:
-    """The names of the playbook and of its target file."""
-    playbook_name = experiment.name.replace(":", ".") + ".yaml"
-    if experiment.writes:
-        return playbook_name, f"{experiment.service}.targets.yaml"
-    return playbook_name, "targets.yaml"
+def file_names(experiment: Experiment, layout: Layout) -> tuple[str, str]:
+    """The names of the playbook and of its target file, which experiments share where it is the same."""
+    parts = []
+    disk = experiment.disk(layout)
+    if disk is not None and (experiment.writes or experiment.volume or disk.sharers):
+        parts = [experiment.service, experiment.volume]
+    if experiment.writes and not experiment.uses_client(layout):
+        parts.append("journeys")
+    return _file_name(experiment.name), _file_name(":".join(filter(None, [*parts, "targets"])))
+
+
+def _file_name(name: str) -> str:
+    return re.sub(r"[^\w.-]", "-", re.sub(":/?", ".", name)) + ".yaml"

@@ -47,17 +47,36 @@ class Observation:
     down: dict[str, str] = field(default_factory=dict)
     """Why services were unhealthy at the end."""
     logs: dict[str, str] = field(default_factory=dict)
-    """The last lines of those services' logs."""
+    """What each service has printed meanwhile."""
+    is_final: bool = False
+    """Whether a longer wait would have changed nothing, because nothing starts a service that has exited."""
+    watched_s: float = 0.0
+    """Until when the workers were awaited."""
+    corrupt: dict[str, str] = field(default_factory=dict)
+    """What is wrong with SQLite files afterwards, by path."""
+    intact: list[str] = field(default_factory=list)
+    vanished: dict[str, str] = field(default_factory=dict)
+    """What new containers lack, by service."""
+    kept: list[str] = field(default_factory=list)
+    """The stores and journeys whose writes they still have."""
+    doubts: dict[str, str] = field(default_factory=dict)
+    """What could not be judged, by the label of its gap."""
     rates: Mapping[Link, float] = field(default_factory=dict)
     """Packets with requests per second, during the fault."""
     writes: Writes | None = None
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
     busy_host: bool = False
+    is_first: bool = False
+    """Whether it was the first play on a new copy."""
+    cores: float = 0.0
+    """How many processors the copy and its load have kept busy on average; with several copies, all of them."""
+    crowded: bool = False
+    """Whether the machine's processors were all in use for a while, by whatever."""
 
     @property
     def waited_s(self) -> float:
-        return self.ended_s - self.healing_s
+        return max(self.ended_s, self.watched_s) - self.healing_s
 
 
 def slow_above_s(usual_s: float) -> float:
@@ -93,8 +112,11 @@ class Route:
     """One route's requests in one game day. A request hangs if it is unanswered for ``timeout_s``."""
 
     def __init__(self, name: str, usual_s: float, seen: Observation, timeout_s: float) -> None:
-        self._usual_s, self._seen, self._timeout_s = usual_s, seen, timeout_s
+        self._seen, self._timeout_s = seen, timeout_s
         self.requests = seen.requests.get(name, [])
+        # A list grows with the audit's own writes, and so does the time that it takes.
+        before_s = [request.took_s for request in self.requests if request.ended_s < seen.injected_s]
+        self._usual_s = max(usual_s, median(before_s or [0.0]))
         self.during = [request for request in self.requests if self._met_the_fault(request)]
         self.tail = self._tail()
 

@@ -3,25 +3,30 @@
 from __future__ import annotations
 
 import os
+import threading
+import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from itertools import chain
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from blackstart._shared.documents.variables import Variables
-from blackstart.errors import Deviation, InputError, Interrupted
+from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
-from chaos.audit import gaps, playbooks, sockets
+from chaos.audit import playbooks
+from chaos.audit.aftermath import Aftermath
 from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.discovery import Discovery, expected
-from chaos.audit.gaps import Gap
-from chaos.audit.model import Link, Traffic, role_of
+from chaos.audit.data.integrity import Unchecked, damage_in
+from chaos.audit.data.recreation import Recreation
+from chaos.audit.data.workers import LOOKS_MAX, Workers
+from chaos.audit.load.requesting import await_load, errors_at
+from chaos.audit.model import Layout, Link, Traffic, role_of
 from chaos.audit.observing import observe
-from chaos.audit.routes import Observation, Request, usual_latencies
-from chaos.audit.series import Experiment
+from chaos.audit.routes import Observation
+from chaos.audit.series import RECREATE, Experiment
+from chaos.audit.startup import PATIENCE_S, Startup
 from chaos.engine.game import GameDay
-from chaos.engine.stop import StopRequest, signals
+from chaos.engine.stop import StopRequest, following, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.agent.host import HostError
 from chaos.nemesis.lockout import why_locked
@@ -30,8 +35,9 @@ from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
 from chaos.systems.external.resolve import prepare_external
 from chaos.systems.external.system import ExternalSystem
-from loadgen.clients.base import PASSWORD_VARIABLE
 from reports.rundir import Event, RunDir
+
+PROBES = 3
 
 
 def targets_on(copy_id: str, path: Path) -> file.TargetFile:
@@ -60,82 +66,80 @@ def _refuse_other_hosts(probes: Sequence[Question | None], source: str) -> None:
 
 
 class Runner:
-    """Starts the copy and discovers its ``layout``. Playbooks and runs go below ``directory``."""
+    """Plays on one copy. Playbooks and runs go below ``directory``, which several runners may share."""
 
-    def __init__(self, sandbox: Sandbox, traffic: Traffic, directory: Path, timeout_s: float) -> None:
+    def __init__(self, sandbox: Sandbox, directory: Path, timeout_s: float) -> None:
         self.sandbox = sandbox
         self.directory = directory
         self.timeout_s = timeout_s
-        self.discovery = Discovery(sandbox)
-        sandbox.say("starting the copy")
-        sandbox.start({})
-        self.discovery.await_services()
-        for _ in sandbox.project.services:  # a job, such as a migration, shows that it is one only by ending
-            sandbox.say("looking at ports, data stores and connections")
-            self.discovery.gaps.clear()
-            self.layout = self.discovery.layout(traffic)
-            baseline = self._baseline()
-            if self.discovery.running().keys() == self.layout.services.keys():
-                break
-            self.discovery.await_services()
-        self._learn(baseline)
+        self.layout = Layout({}, Traffic())
+        """From discovery, on this copy or another."""
+        self._waves: list[list[str]] = []
+        self._is_fresh = False
+        self._trouble = ""
+        """Why no play on this copy can prove anything."""
 
-    def _baseline(self) -> Observation:
-        ports = set()
-        for _, container in each_container(self.discovery.running()):
-            ports.update(sockets.listening(container["State"]["Pid"]))
-        self.sandbox.count_requests(ports)
-        return self.play(Experiment("baseline"), 1.0)
-
-    def _learn(self, baseline: Observation) -> None:
-        """Add to the layout how the project behaves without a fault. Raises :class:`Deviation` if it does not work."""
-        layout = self.layout
-        usual_s = usual_latencies(baseline)
-        requests = list(chain.from_iterable(baseline.requests.values()))
-        why = _why_unwell(baseline)
-        if not why and layout.traffic and not usual_s:
-            why = _why_no_route_works(requests)
-        if why:
-            raise Deviation(f"the copy does not work even without a fault: {why}")
-        layout.usual_s = dict(sorted(usual_s.items()))
-        if requests:
-            layout.availability = sum(not request.error for request in requests) / len(requests)
-        layout.links = dict.fromkeys(self.discovery.connections(), 0.0) | dict(baseline.rates)
-        if self.discovery.trials is not None:
-            layout.write_links = self.discovery.trials.links_of_writes() & layout.links.keys()
-        self.discovery.gaps += gaps.of_load(layout, expected(self.sandbox.project, layout.traffic).links)
-        for route in sorted(baseline.requests.keys() - usual_s.keys()):
-            _, _, path = route.partition(" ")
-            self.discovery.gaps.append(Gap(f"route:{path}", f"{route} has errors even without a fault"))
-        self.discovery.note_volumes(layout)
+    def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
+        """Start the copy with new containers and new data, and with other ``commands`` for some services."""
+        self.sandbox.reset(commands or {})
+        startup = Startup(self.sandbox, self.layout if self.layout.services else None)
+        startup.run()
+        self._waves = startup.waves
+        return startup
 
     def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:
-        """Replace the copy's containers and data."""
-        self.sandbox.say("starting the copy afresh")
-        self.sandbox.start(commands or {})
-        self.discovery.await_services(self.layout)
-        self.discovery.await_routes(self.layout.traffic)
+        """Like :meth:`start`, and wait until the copy works as the layout has it."""
+        self.start(commands)
+        await_load(self.sandbox, self.layout.traffic)
+        self._is_fresh = True
+        self._trouble = ""
+        for worker, queue in self._idle_workers(PATIENCE_S):
+            self._trouble = f"{worker} takes no jobs from {queue} even without a fault"
+
+    def _idle_workers(self, patience_s: float) -> set[Link]:
+        workers = Workers(self.sandbox, self.layout)
+        idle = self.layout.consumers | self.layout.pollers
+        deadline = time.monotonic() + patience_s
+        while idle and time.monotonic() < deadline:
+            idle -= workers.working(idle)
+        return idle
+
+    def works(self) -> bool:
+        """Whether the copy is as good as new, after a play that has not looked at all of it."""
+        running = self.sandbox.running()
+        if running.keys() != self.layout.services.keys():
+            return False
+        if any(self.sandbox.trouble_of(name, container) for name, container in each_container(running)):
+            return False
+        traffic = self.layout.traffic
+        if traffic.locustfile or traffic.journeys:
+            return len(running) == 1 and not traffic.journeys  # only a game day can try them
+        # Several times, since each connection of a pool may have to fail once.
+        if any(errors_at(self.sandbox, traffic, traffic.urls) for _ in range(PROBES)):
+            return False
+        return not self._idle_workers(LOOKS_MAX)
 
     def files(self, experiment: Experiment) -> tuple[Path, Path]:
         """The experiment's playbook and target file."""
-        playbook, targets = playbooks.file_names(experiment)
+        playbook, targets = playbooks.file_names(experiment, self.layout)
         folder = self.directory / "playbooks"
         return folder / playbook, folder / targets
 
-    def prepare(self, playbook: str, targets: Path) -> Prepared:
-        """Plan a game day on the copy, and give its client the store's password. Raises :class:`InputError`."""
+    def prepare(self, playbook: str, targets: Path) -> tuple[Prepared, str | None]:
+        """Plan a game day on the copy. Returns it with the password for its client. Raises :class:`InputError`."""
         written = targets_on(self.sandbox.id, targets)
         prepared = prepare_external(playbook, targets, values=[f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"])
         _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
-        if written.load is not None:
-            self._set_password({node.role for node in select(written.load.select, prepared.plan.nodes)})
         self.sandbox.sync()
-        return prepared
+        if written.load is None:
+            return prepared, None
+        return prepared, self._password_of({node.role for node in select(written.load.select, prepared.plan.nodes)})
 
-    def _set_password(self, roles_under_load: set[str]) -> None:
+    def _password_of(self, roles_under_load: set[str]) -> str | None:
         for name, service in self.layout.services.items():
             if service.store and role_of(name) in roles_under_load:
-                os.environ[PASSWORD_VARIABLE] = service.store.password
+                return service.store.password
+        return None
 
     def redact(self, run: RunDir) -> None:
         for log in run.nodes.glob("*.err"):
@@ -145,65 +149,104 @@ class Runner:
         """Play an experiment once. Raises :class:`Interrupted` if the user has stopped it."""
         if why := why_locked():
             raise Interrupted(why)
+        self.sandbox.sleep(0)
+        if self._trouble:
+            return Observation(trouble=self._trouble)
+        if experiment == RECREATE:
+            seen = Recreation(self.sandbox, self.layout, self._waves).play()
+        else:
+            seen = self._play_game_day(experiment, recovery_s, after_s)
+        seen.is_first, self._is_fresh = self._is_fresh, False
+        if not seen.trouble:
+            self._check_databases(experiment, seen)
+        return seen
+
+    def _play_game_day(self, experiment: Experiment, recovery_s: float, after_s: float) -> Observation:
         playbook, targets = self._write_files(experiment, recovery_s, after_s)
         try:
-            prepared = self.prepare(str(playbook), targets)
+            prepared, password = self.prepare(str(playbook), targets)
         except (InputError, HostError) as error:
             return Observation(trouble=" ".join(str(error).split()))
-        counts: list[tuple[float, Counter[Link]]] = []
-
-        def count(event: Event) -> None:
-            if _begins_or_ends_counting(experiment, event):
-                counts.append((event["t"], self.sandbox.requests()))
-
         stop = StopRequest()
         options = RunOptions(out=self.directory / "runs")
-        with signals(stop):
-            game = GameDay(prepared, options, stop, count, ExternalSystem(prepared, stop))
-            verdict = game.play()
-        self.redact(game.run)
-        if stop.ended == "interrupted":
-            raise Interrupted(stop.reason)
-        if stop.hurry.is_set():
-            raise Interrupted("")
-        seen = observe(game, verdict, self.sandbox, self.layout)
-        if len(counts) == 2:
-            (began_s, before), (ended_s, after) = counts
-            seen.rates = {link: (after[link] - before[link]) / (ended_s - began_s) for link in after}
+        aftermath = Aftermath(self.sandbox, self.layout, recovery_s, lambda: game.beyond_recovery.set())
+        listener = _Listener(self.sandbox, self.layout, experiment, aftermath)
+        # Only the main thread can have signals. It passes them on to the others.
+        in_main_thread = threading.current_thread() is threading.main_thread()
+        try:
+            with signals(stop) if in_main_thread else following(self.sandbox.stop, stop):
+                game = GameDay(prepared, options, stop, listener.hear, ExternalSystem(prepared, stop, password))
+                verdict = game.play()
+            self.redact(game.run)
+            if stop.ended == "interrupted" or stop.hurry.is_set():
+                raise Interrupted(stop.reason)
+            seen = observe(game, verdict, self.sandbox.project.redact, self.layout)
+            if not seen.trouble:
+                aftermath.add_to(seen)
+        finally:
+            aftermath.abandon()
+        seen.rates = listener.rates()
         return seen
+
+    def _check_databases(self, experiment: Experiment, seen: Observation) -> None:
+        disk = experiment.disk(self.layout)
+        for path in disk.databases if disk else ():
+            container = self.sandbox.containers()[experiment.service][0]["Id"]
+            try:
+                if damage := damage_in(self.sandbox.api, container, path):
+                    seen.corrupt[path] = self.sandbox.project.redact(damage)
+                else:
+                    seen.intact.append(path)
+            except Unchecked as why:
+                seen.doubts[f"corrupt:{experiment.service}"] = f"the integrity of {path} cannot be checked: {why}"
 
     def _write_files(self, experiment: Experiment, recovery_s: float, after_s: float) -> tuple[Path, Path]:
         playbook, targets = self.files(experiment)
         playbook.parent.mkdir(exist_ok=True)
-        for name, text in self.layout.traffic.journeys.items():
-            playbook.with_name(name).write_text(text, encoding="utf-8")
-        document = playbooks.playbook(experiment, self.layout, self.timeout_s, recovery_s, after_s)
-        playbook.write_text(playbooks.as_yaml(document), encoding="utf-8")
         project = f"compose: ${{{playbooks.PROJECT_VARIABLE}}}\n"
-        document = playbooks.target_file(experiment, self.layout, self.timeout_s)
-        targets.write_text(project + playbooks.as_yaml(document), encoding="utf-8")
+        texts = {playbook.with_name(name): text for name, text in self.layout.traffic.journeys.items()}
+        texts[playbook] = playbooks.as_yaml(
+            playbooks.playbook(experiment, self.layout, self.timeout_s, recovery_s, after_s)
+        )
+        texts[targets] = project + playbooks.as_yaml(playbooks.target_file(experiment, self.layout, self.timeout_s))
+        for path, text in texts.items():
+            # Another copy's runner may be reading the same file.
+            aside = path.with_name(f".{self.sandbox.id}")
+            aside.write_text(text, encoding="utf-8")
+            aside.replace(path)
         return playbook, targets
 
 
-def _begins_or_ends_counting(experiment: Experiment, event: Event) -> bool:
-    """Whether to read the counters of packets: around the baseline's last phase, or a fault that can cause retries."""
-    if experiment.fault == "baseline":
-        return event.get("phase") in ("method", "steady-after") and event["state"] == "end"
-    return experiment.fault in ("pause", "reset") and event.get("state") in ("injected", "healing")
+class _Listener:
+    """What the audit does at certain moments of a game day."""
 
+    def __init__(self, sandbox: Sandbox, layout: Layout, experiment: Experiment, aftermath: Aftermath) -> None:
+        self._sandbox = sandbox
+        self._experiment = experiment
+        self._aftermath = aftermath
+        self._watches = experiment.fault != "baseline" and not experiment.uses_client(layout)
+        self._must_sync = experiment.fault == "power-off" and bool(layout.traffic.journeys) and self._watches
+        self._counts: list[tuple[float, Counter[Link]]] = []
 
-def _why_unwell(baseline: Observation) -> str:
-    if baseline.trouble:
-        return baseline.trouble
-    for name, why in baseline.down.items():
-        return f"{name}: {why}"
-    if baseline.journey is not None and baseline.journey.result != "ok":
-        return baseline.journey.why
-    return ""
+    def hear(self, event: Event) -> None:
+        if self._begins_or_ends_counting(event):
+            self._counts.append((event["t"], self._sandbox.requests()))
+        if self._must_sync and event["event"] == "load":
+            # The journey's setup has just made its user, who in production would be months old.
+            self._must_sync = False
+            self._sandbox.sync()
+        if self._watches and event.get("phase") == "method" and event["state"] == "end":
+            self._aftermath.begin(event["t"])
 
+    def _begins_or_ends_counting(self, event: Event) -> bool:
+        """Packets are counted around the baseline's last phase, or a fault that can cause retries."""
+        if self._experiment.fault == "baseline":
+            return event.get("phase") in ("method", "steady-after") and event["state"] == "end"
+        return self._experiment.fault in ("pause", "reset") and event.get("state") in ("injected", "healing")
 
-def _why_no_route_works(requests: Sequence[Request]) -> str:
-    for request in requests:
-        if request.error:
-            return f"requests fail: {request.error}"
-    return "the load sent no request"
+    def rates(self) -> dict[Link, float]:
+        """Packets with requests per second, between the two readings."""
+        if len(self._counts) != 2:
+            return {}
+        (began_s, before), (ended_s, after) = self._counts
+        return {link: (after[link] - before[link]) / (ended_s - began_s) for link in after}

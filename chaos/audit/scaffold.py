@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from chaos.audit import playbooks
 from chaos.audit.model import Layout
-from chaos.audit.series import series
+from chaos.audit.series import OF_THE_DISK, RECREATE, series
 from loadgen.clients.base import PASSWORD_VARIABLE
 
 COMMENTS = {
@@ -33,13 +33,15 @@ def files(project: str, layout: Layout, timeout_s: float, recovery_s: float) -> 
     head = f"compose: ${{{playbooks.PROJECT_VARIABLE}:-{project}}}\n"
     calls = "".join(f"# {caller} calls {name}.\n" for caller, name in sorted(layout.links))
     for experiment in series(layout):
-        name, targets = playbooks.file_names(experiment)
+        if experiment == RECREATE:
+            continue  # it is no game day
+        name, targets = playbooks.file_names(experiment, layout)
         about = calls
-        if experiment.writes:
+        if experiment.uses_client(layout):
             about = f"# On your running project, give the password in {PASSWORD_VARIABLE}.\n"
         yield targets, about + head + _commented(playbooks.target_file(experiment, layout, timeout_s))
         usage = f"# On a private copy: blackstart audit COMPOSE_FILE --play {name} --targets {targets}\n"
-        if experiment.fault not in ("power-off", "disk-full"):  # ordinary volumes do not allow these
+        if experiment.fault not in OF_THE_DISK:  # ordinary volumes do not allow these
             usage += f"# On your running project, which it disturbs: blackstart run {name} --targets {targets}\n"
         yield name, usage + _commented(playbooks.playbook(experiment, layout, timeout_s, recovery_s))
     yield from layout.traffic.journeys.items()

@@ -8,7 +8,7 @@ from itertools import permutations
 from typing import NamedTuple
 
 from blackstart.errors import InputError
-from chaos.audit.model import Layout, Service, Store, Traffic
+from chaos.audit.model import Layout, Service, Store, Traffic, Volume
 
 TITLES = {
     "baseline": "no fault",
@@ -22,13 +22,19 @@ TITLES = {
     "power-off": "{service} loses power",
     "disk-full": "the disk of {service} is full",
     "restart-all": "all services restart in reverse order",
+    "recreate": "the containers are recreated",
 }
+ORDER = (
+    "recreate", "lost writes", "crash", "pause", "restart-all", "power-off", "response-lost", "disk-full", "cut",
+    "restart", "reset", "pause of a caller", "slow",
+)  # fmt: skip
+OF_THE_DISK = ("power-off", "disk-full")
 SILENT = ("pause", "cut")
 """The faults under which a call without a timeout waits for as long as they last."""
 
 
 class Experiment(NamedTuple):
-    """One fault. With ``writes``, the load is the data store's client, and otherwise the routes."""
+    """One fault. With ``writes``, the load is only the data store's client, or else only the journeys."""
 
     fault: str
     service: str = ""
@@ -36,30 +42,61 @@ class Experiment(NamedTuple):
     writes: bool = False
     longer_s: float = 0.0
     """How much longer than usual a silent fault lasts, for a hang that begins late."""
+    volume: str = ""
+    """The path of the disk that it strikes, unless that is the service's first."""
+    restarts: bool = False
+    """Whether the service is restarted after the fault, which shows files that were left half written."""
 
     @property
     def name(self) -> str:
-        return ":".join(filter(None, (self.fault, self.caller, self.service, self._suffix)))
+        return ":".join(filter(None, (self.fault, self.caller, self.service, self.volume, self._suffix)))
 
     @property
     def _suffix(self) -> str:
+        if self.restarts:
+            return "and-restart"
         return "writes" if self.writes else ""
 
     @property
     def title(self) -> str:
-        return TITLES[self.fault].format(service=self.service, caller=self.caller)
+        title = TITLES[self.fault].format(service=self.service, caller=self.caller)
+        if self.volume:
+            title += f" ({self.volume})"
+        if self.restarts:
+            title += " and it is then restarted"
+        return title
 
     def matches(self, pattern: str) -> bool:
         """Whether a pattern of ``--only`` selects this experiment."""
         names = (self.name, self.fault, self.service, self._suffix)
         return any(fnmatchcase(name.lower(), pattern.lower()) for name in names)
 
+    def disk(self, layout: Layout) -> Volume | None:
+        """The volume that it strikes, if it is a fault of the disk."""
+        if self.fault not in OF_THE_DISK:
+            return None
+        disks = layout.services[self.service].disks()
+        return next((disk for disk in disks if self.volume in ("", disk.path)), None)
 
-def series(layout: Layout) -> Iterator[Experiment]:
-    """All experiments for a project, in the order in which they are played."""
+    def uses_client(self, layout: Layout) -> bool:
+        """Whether its load is a store's client."""
+        return self.writes and not self.volume and layout.has_client(self.service)
+
+
+RECREATE = Experiment("recreate")
+
+
+def series(layout: Layout) -> list[Experiment]:
+    """All experiments for a project, those first that most often find something that matters."""
+    experiments = [RECREATE, *_on_disks(layout), *_on_links(layout)]
     for name in layout.services:
-        for fault in ("crash", "pause", "restart"):
-            yield Experiment(fault, name)
+        experiments += [Experiment(fault, name) for fault in ("crash", "pause", "restart")]
+    if len(layout.services) > 1:
+        experiments.append(Experiment("restart-all"))
+    return sorted(experiments, key=lambda experiment: _rank(experiment, layout))
+
+
+def _on_links(layout: Layout) -> Iterator[Experiment]:
     for (caller, name), rate in sorted(layout.links.items()):
         yield Experiment("slow", name, caller)
         yield Experiment("cut", name, caller)
@@ -67,44 +104,69 @@ def series(layout: Layout) -> Iterator[Experiment]:
             yield Experiment("reset", name, caller)
         if (caller, name) in layout.write_links:
             yield Experiment("response-lost", name, caller)
-    has_several_services = len(layout.services) > 1
-    stores = _stores_with_disks(layout)
-    for name, store in stores.items():
-        # For a store that is alone and has a client, the experiments on writes show all that these would.
-        if has_several_services or store.settings is None:
-            yield Experiment("power-off", name)
-            yield Experiment("disk-full", name)
-    if has_several_services:
-        yield Experiment("restart-all")
-    # Last, because they watch only the store, and may leave the other services in any state.
-    for name, store in stores.items():
-        if store.settings is None:
-            continue
-        if not (store.cache and has_several_services):
-            yield Experiment("disk-full", name, writes=True)
-        yield Experiment("power-off", name, writes=True)
 
 
-def _stores_with_disks(layout: Layout) -> dict[str, Store]:
-    return {name: service.store for name, service in layout.services.items() if service.store and service.store.data}
+def _on_disks(layout: Layout) -> Iterator[Experiment]:
+    is_alone = len(layout.services) == 1
+    for name, service in layout.services.items():
+        for number, disk in enumerate(service.disks()):
+            power_off = Experiment("power-off", name, volume=disk.path if number else "")
+            disk_full = power_off._replace(fault="disk-full")
+            has_client = not number and layout.has_client(name)
+            # For a store that is alone and has a client, the experiments on writes show all that these would.
+            if not (has_client and is_alone):
+                yield from (power_off, disk_full)
+            is_cache = service.store is not None and service.store.cache
+            if has_client:
+                yield power_off._replace(writes=True)
+                if is_alone or not is_cache:
+                    yield disk_full._replace(writes=True)
+            elif disk.has_data and not is_cache:
+                yield disk_full._replace(restarts=True)
+                if layout.traffic.journeys:
+                    yield power_off._replace(writes=True)
 
 
-def chosen(experiments: Sequence[Experiment], only: Sequence[str]) -> list[Experiment]:
-    """Apply ``--only``. Raises :class:`InputError` for a pattern that matches nothing."""
+def _rank(experiment: Experiment, layout: Layout) -> tuple[int, bool]:
+    """Lost data goes first. Of faults that tend to show the same flaw, one goes early and the others late."""
+    is_called = any(name == experiment.service for _, name in layout.links)
+    store = layout.store_of(experiment.service)
+    kind = experiment.fault
+    if kind == "power-off" and experiment.writes and not (store and store.cache):
+        kind = "lost writes"
+    elif kind == "pause" and not is_called:
+        kind = "pause of a caller"
+    return ORDER.index(kind), store is None
+
+
+def selected(experiments: Sequence[Experiment], only: Sequence[str], layout: Layout) -> list[Experiment]:
+    """Apply ``--only``."""
     if not only:
         return list(experiments)
+    wanted = [experiment for experiment in experiments if any(map(experiment.matches, only))]
+    # That data survives a power cut would mislead, if the next 'down' loses all of it.
+    needs_recreate = any(one.fault == "power-off" and one.service in layout.undeclared for one in wanted)
+    if needs_recreate and RECREATE not in wanted:
+        return [RECREATE, *wanted]
+    return wanted
+
+
+def refuse_unmatched(experiments: Sequence[Experiment], only: Sequence[str]) -> None:
+    """Raise :class:`InputError` for a pattern of ``--only`` that matches nothing."""
     for pattern in only:
         if not any(experiment.matches(pattern) for experiment in experiments):
             hint = "Give a fault, a service or an experiment, such as pause, db or cut:web:db; --dry-run lists them."
             raise InputError(f"--only {pattern} matches no experiment", hint=hint)
-    return [experiment for experiment in experiments if any(map(experiment.matches, only))]
 
 
-def conceivable(services: Sequence[str]) -> list[Experiment]:
-    """The experiments that discovery could lead to, so that a mistake in ``--only`` is found before it."""
+def refuse_inconceivable(services: Sequence[str], only: Sequence[str]) -> None:
+    """Like :func:`refuse_unmatched`, for all experiments that discovery could lead to, and so before it."""
     any_store = Service(store=Store("", cache=False, data="/", settings={}))
     all_links = dict.fromkeys(permutations(services, 2), 1.0)
-    return list(series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, write_links=set(all_links))))
+    experiments = series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, write_links=set(all_links)))
+    experiments += [Experiment(fault, name) for name in services for fault in OF_THE_DISK]
+    experiments += [Experiment("disk-full", name, restarts=True) for name in services]
+    refuse_unmatched(experiments, [pattern for pattern in only if "/" not in pattern])  # an image can declare volumes
 
 
 def tiers(layout: Layout) -> list[list[str]]:

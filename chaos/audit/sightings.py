@@ -9,7 +9,7 @@ from blackstart.excuses import Excuse, Excused
 from chaos.audit.analysis import Analysis, Suspect
 
 REPLAYS_MAX = 2
-FACTS = ("loss", "duplicate", "down", "recovery")
+FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 
 
@@ -39,16 +39,13 @@ class Record:
     def frequency(self) -> str:
         return f"{len(self.sightings)} of {len(self.plays)} plays"
 
-    def _seen_twice(self) -> bool:
-        return bool(self._conclusive) and len(self.sightings) >= 2
-
     def is_finding(self) -> bool:
         if self.best.suspect.kind in FACTS:
             return bool(self._conclusive)
-        return self._seen_twice()
+        return bool(self._conclusive) and len(self.sightings) >= 2
 
     def needs_replay(self) -> bool:
-        if self._seen_twice() or self.clearance():
+        if self.is_finding() or self.clearance():
             return False
         return len(self._replays) < REPLAYS_MAX
 
@@ -65,3 +62,12 @@ class Record:
             if suspect.lasting and took_s is not None and took_s > play.seen.waited_s / 2:
                 return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another play, recovery took {took_s:g} s")
         return None
+
+
+def records_of(plays: Sequence[Analysis]) -> list[Record]:
+    """The record of each suspect that the plays have raised."""
+    ids = []
+    for play in plays:
+        if not play.trouble:
+            ids += [suspect.id for suspect in play.suspects]
+    return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]

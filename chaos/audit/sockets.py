@@ -7,6 +7,7 @@ import re
 import socket
 import ssl
 import struct
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -19,6 +20,7 @@ LISTEN, ESTABLISHED = "0A", "01"
 """States in ``/proc/net/tcp``."""
 HTTP = "http"
 PIECES_MAX = 8
+ATTEMPTS = 3
 WAIT_S = 1.5
 FIRST_REQUEST_S = 30.0
 """Many applications compile or load themselves when the first request comes."""
@@ -92,7 +94,13 @@ def scheme_at(address: str, port: int) -> str:
     with suppress(OSError), socket.create_connection((address, port), WAIT_S) as connection:
         ssl._create_unverified_context().wrap_socket(connection, server_hostname="localhost").close()
         return "https"
-    return _ask(address, port, b"GET /" + HTTP_HEAD + b"\r\n", {HTTP: rb"HTTP/"}, FIRST_REQUEST_S)
+    deadline = time.monotonic() + 2 * FIRST_REQUEST_S
+    # A server may give up on the request that made it load the application, and answer the next.
+    for _ in range(ATTEMPTS):
+        scheme = _ask(address, port, b"GET /" + HTTP_HEAD + b"\r\n", {HTTP: rb"HTTP/"}, FIRST_REQUEST_S)
+        if scheme or time.monotonic() > deadline:
+            break
+    return scheme
 
 
 def _ask(address: str, port: int, request: bytes, answers: dict[str, bytes], wait_s: float = WAIT_S) -> str:

@@ -103,7 +103,7 @@ def _try(path: Path, url: str | None, targets: Path | None) -> None:
         _print(f"This writes twice to {orders.host}{f', as {targets} describes it' if targets else ''}.", "bold")
         if execute is None and any(step.command for step in file.journey.setup):
             _print("The commands of its setup are left out: they need --targets.", "yellow")
-        trial = Trial(path.name, file, orders, partial(_print, style="green"), partial(_show_step, file))
+        trial = Trial(path.name, file, lambda: orders, partial(_print, style="green"), partial(_show_step, file))
         try:
             trial.prove(execute)
         except Unproven as why:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -39,6 +40,7 @@ from reports.rundir.history import file_sizes
 
 QUIESCE_S = 90.0
 SWEEP_S = 60.0
+LAST_TRY_S = 5.0
 FIRST_SUCCESS_S = 10.0
 CLEAR_LOOK_S = 0.25
 LISTENER_ERRORS_MAX = 10
@@ -71,6 +73,8 @@ class GameDay:
         self.method: Method | None = None
         self.failure: BaseException | None = None
         """The first platform error. Stops caused by the database, the plan or the user do not count."""
+        self.beyond_recovery = threading.Event()
+        """Set by whoever knows that the steady state will not return, so that the run does not wait for it."""
         self._listener_errors: set[str] = set()
         self._look_away: Callable[[], None] = lambda: None
 
@@ -260,6 +264,8 @@ class GameDay:
         self.clock.sleep(self.plan.after_s)
         limit_s = healed_s + (self.playbook.steady_state_hypothesis.within or 0.0)
         while self.clock.now() < limit_s and not self.monitor.holds(self.plan.after_s):
+            if self.beyond_recovery.is_set():
+                break
             self.clock.sleep(CLEAR_LOOK_S)
         self.monitor.edge("after", self.plan.after_s)
         if self.parts.canaries is not None:
@@ -304,7 +310,8 @@ class GameDay:
         """Read every key once more, and collect the system's own evidence."""
         assert self.parts is not None
         if self.playbook.verify.logical == "all":
-            swept = self.parts.load.sweep(SWEEP_S, self.stop.check_hurry)
+            patience_s = LAST_TRY_S if self.beyond_recovery.is_set() else SWEEP_S
+            swept = self.parts.load.sweep(patience_s, self.stop.check_hurry)
             if swept["keys"] or swept["problems"]:
                 text = f"final read: {swept['answered']} of {swept['keys']} keys answered"
                 self.emit("note", text="; ".join([text, *swept["problems"]]))

@@ -101,6 +101,27 @@ def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Itera
             thread.join()
 
 
+@contextmanager
+def following(leader: StopRequest, stop: StopRequest) -> Iterator[None]:
+    """Within the block, pass on to ``stop`` what is asked of ``leader``, which outlives it."""
+    closing = threading.Event()
+
+    def follow() -> None:
+        while not closing.wait(LOOK_S):
+            if leader.requested:
+                stop.request(leader.ended, leader.reason)
+            if leader.hurry.is_set():
+                stop.hurry.set()
+
+    thread = threading.Thread(target=follow, name="following", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        closing.set()
+        thread.join()
+
+
 class _Supervision:
     """The one hook that Python has for a thread's crash, shared by the runs that this process plays side by side."""
 

@@ -42,12 +42,13 @@ class Operation(NamedTuple):
 class Specification:
     """A file's content. Raises :class:`InputError` or a ``DocumentError`` for one that has no ``paths``."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, text: str | None = None) -> None:
+        """With ``text``, the path only names it."""
         self.name = path.name
         self.flattened: dict[int, tuple[Any, Mapping[str, Any]]] = {}
         """Schemas by their identity, each with its merged form. References let one occur millions of times."""
         self._file = path
-        self.document = _parse(read_text(path, FILE_BYTES_MAX), path)
+        self.document = _parse(read_text(path, FILE_BYTES_MAX) if text is None else text, path)
         if not isinstance(self.document, dict) or not isinstance(self.document.get("paths"), dict):
             raise InputError(f"{path} is not an OpenAPI file with 'paths'")
 

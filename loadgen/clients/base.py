@@ -59,8 +59,8 @@ class Persistence(NamedTuple):
     directory: str = ""
     unsafe: tuple[str, ...] = ()
     """The settings that let a power cut lose acknowledged writes, as ``name=value``."""
-    volatile: bool = False
-    """It evicts data, or never writes it to disk."""
+    evicts: bool = False
+    """It drops any of its data when memory is short."""
 
 
 class Usage(NamedTuple):
@@ -73,6 +73,7 @@ class Usage(NamedTuple):
     lasting_keys: int = 0
     expiring_keys: int = 0
     """With those that have expired."""
+    has_sessions: bool = False
 
 
 class Consumer(NamedTuple):
@@ -114,8 +115,8 @@ class StoreClient(Client):
     """How long the server waits before it tries a full disk again."""
     is_queue: ClassVar[bool] = False
     """Whether the server is a queue, whatever it is sent."""
-    health_interval: ClassVar[str] = ""
-    """The shortest time after its start at which its health check does no harm, if there is one."""
+    recheck_s: ClassVar[float] = 0.5
+    """How soon after its start, and how often, its container's health check may be run."""
 
     @classmethod
     def logins(cls, container: Container) -> Iterator[Login]:

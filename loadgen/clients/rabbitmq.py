@@ -23,7 +23,7 @@ class RabbitMQ(StoreClient):
     is_queue = True
     promises: ClassVar = {"consistency": "at-least-once"}
     # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
-    health_interval = "10s"
+    recheck_s = 10.0
 
     @classmethod
     def logins(cls, container: Container) -> Iterator[Login]:

@@ -97,9 +97,8 @@ class Redis(StoreClient):
         unsafe = tuple(
             f"{name}={found[name]}" for name, value in self.safe_values.items() if found.get(name, value) != value
         )
-        saves = found.get("appendonly") == "yes" or found.get("save")
         evicts = "allkeys" in found.get("maxmemory-policy", "")
-        return Persistence(found.get("dir", ""), unsafe, volatile=evicts or not saves)
+        return Persistence(found.get("dir", ""), unsafe, evicts)
 
     def usage(self) -> Usage:
         self.connection.delete(TABLE)
@@ -113,6 +112,7 @@ class Redis(StoreClient):
             structure_commands=tuple(sorted(map(str.upper, received & STRUCTURING))),
             lasting_keys=sum(database["keys"] for database in databases) - expiring,
             expiring_keys=expiring + self.connection.info("stats")["expired_keys"],
+            has_sessions=bool(self.connection.scan(match="*[Ss]ess[:i]*", count=1000)[1]),
         )
 
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:

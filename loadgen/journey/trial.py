@@ -20,14 +20,14 @@ class Trial:
         self,
         source: str,
         file: JourneyFile,
-        orders: Orders,
+        orders: Callable[[], Orders],
         say: Callable[[str], None] = lambda _: None,
         listener: Listener = lambda *_: None,
     ) -> None:
         self.terms = terms_of(source, file)
         self.setup_failures: list[str] = []
         self._file = file
-        self._site = Site(lambda: orders)
+        self._site = Site(orders)
         self._say = say
         self._listener = listener
         self.visitor: Visitor

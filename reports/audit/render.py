@@ -10,9 +10,9 @@ from typing import NamedTuple
 import msgspec
 
 from blackstart.excuses import Excused
-from reports.audit.result import KINDS, Audit
+from reports.audit.result import KINDS, Audit, Dependency, Finding, Outcome
 from reports.checkers.journey import all_there, fates_in_words
-from reports.phrases import counted, listed
+from reports.phrases import counted, listed, shortened
 from reports.render import markdown
 from reports.render.junit import junit
 from reports.render.suite import plain_page
@@ -26,42 +26,86 @@ def publish(audit: Audit, directory: Path) -> None:
     (directory / RESULT).write_bytes(msgspec.json.encode(audit) + b"\n")
     (directory / "junit.xml").write_bytes(junit(_as_verdict(audit)))
     (directory / SUMMARY).write_text(_markdown(audit) + "\n", encoding="utf-8")
-    page = plain_page("audit.html.j2", audit=audit, kinds=KINDS, notes=dict(notes(audit)), graph=_graph(audit))
+    page = plain_page(
+        "audit.html.j2",
+        audit=audit,
+        kinds=KINDS,
+        notes=dict(notes(audit)),
+        rows=under_routes(audit),
+        graph=_graph(audit),
+    )
     (directory / PAGE).write_text(page, encoding="utf-8")
 
 
 def matrix(audit: Audit) -> tuple[list[str], list[list[str]]]:
     """The titles and rows of the table of routes by fault."""
-    rows = [it for it in audit.experiments if it.routes.keys() == audit.routes.keys()]
-    titles = ["Experiment", *audit.routes, "Recovery"]
-    return titles, [[it.name, *(it.routes[route].text for route in audit.routes), it.recovery] for it in rows]
+    rows = []
+    for outcome in under_routes(audit):
+        rows.append([outcome.name, *(outcome.routes[route].text for route in audit.routes), outcome.recovery])
+    return ["Experiment", *audit.routes, "Recovery"], rows
+
+
+def under_routes(audit: Audit) -> list[Outcome]:
+    """The experiments that were played under the HTTP load."""
+    return [outcome for outcome in audit.experiments if outcome.routes.keys() == audit.routes.keys()]
 
 
 def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
     """The sections after the matrix that have content."""
-    caches = [it.name for it in audit.services if it.cache]
-    manual = [it.name for it in audit.services if not it.restart_policy]
     sections = {
-        "Data stores": [
-            *(
-                f"When {it.title}{f' with {listed(it.settings)}' if it.settings else ''}, {it.writes.summary}."
-                for it in audit.experiments
-                if it.writes
-            ),
-            *(
-                f"{it} counts as a cache, which may lose data. If it is none, label it blackstart.cache=false."
-                for it in caches
-            ),
-        ],
+        "Data stores": _stores(audit),
+        "Volumes": _volumes(audit),
         "Journeys": _journeys(audit),
-        "Retries": [line for it in audit.experiments for line in it.retries],
-        "No restart policy": [f"Docker would not start {listed(manual)} after a crash; the audit does."]
-        if manual
-        else [],
+        "Dependencies": list(map(_dependency, audit.links)),
+        "Retries": [line for outcome in audit.experiments for line in outcome.retries],
+        "No restart policy": _restart_policies(audit),
         "Not tested": _not_tested(audit),
         "Excused": [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
     return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _stores(audit: Audit) -> list[str]:
+    lines = []
+    for outcome in audit.experiments:
+        if outcome.writes is not None:
+            settings = f" with {listed(outcome.settings)}" if outcome.settings else ""
+            lines.append(f"When {outcome.title}{settings}, {outcome.writes.summary}.")
+    for service in audit.services:
+        if service.cache:
+            advice = "It may lose data; if it must not, label it blackstart.cache=false."
+            lines.append(f"{service.name} counts as {service.purpose or 'a cache'}. {advice}")
+        elif service.purpose:
+            lines.append(f"{service.name} counts as {service.purpose}.")
+    return lines
+
+
+def _volumes(audit: Audit) -> list[str]:
+    lines = []
+    checks = Counter(path for outcome in audit.experiments for path in outcome.intact)
+    for path, count in checks.items():
+        lines.append(f"{path} passed SQLite's integrity check after {counted(count, 'fault')} of its disk.")
+    for outcome in audit.experiments:
+        if outcome.proof and outcome.writes is None:
+            lines.append(f"In {outcome.name}, {outcome.proof}.")
+    return lines
+
+
+def _dependency(link: Dependency) -> str:
+    uses = {
+        "load": f"used by {shortened(link.by) or 'the load'}",
+        "jobs": "takes its jobs from there",
+        "background": f"only background traffic; {link.advice}",
+        "none": f"not used; {link.advice}",
+    }
+    return f"{link.caller} -> {link.service}: {uses[link.use]}."
+
+
+def _restart_policies(audit: Audit) -> list[str]:
+    manual = [service.name for service in audit.services if not service.restart_policy]
+    if not manual:
+        return []
+    return [f"Docker would not start {listed(manual)} after a crash; the audit does."]
 
 
 def _journeys(audit: Audit) -> list[str]:
@@ -102,22 +146,35 @@ def _excused(audit: Audit) -> list[Excused]:
 
 def _markdown(audit: Audit) -> str:
     text = markdown.as_text
-    findings = [(it.id + " (accepted)" * it.accepted, f"{it.what} {it.detail}") for it in audit.findings]
     parts = [
         f"## {audit.verdict.upper()}: audit of {text(audit.project)}",
         text(audit.headline),
-        markdown.table(("Finding", "What happens"), findings),
+        *_failure(audit),
+        markdown.table(("Finding", "What happens", "Usual remedy"), list(map(_finding_row, audit.findings))),
         markdown.table(*matrix(audit)),
         *(f"### {title}\n\n" + "\n".join(f"- {text(line)}" for line in lines) for title, lines in notes(audit)),
     ]
     return "\n\n".join(filter(None, parts))
 
 
+def _failure(audit: Audit) -> list[str]:
+    """The paragraphs about a copy that did not work."""
+    paragraphs = [markdown.as_text(line) for line in audit.log.splitlines()]
+    if audit.run:
+        paragraphs.append(markdown.as_text(f"The whole logs are in {audit.directory}/{audit.run}/nodes."))
+    return paragraphs
+
+
+def _finding_row(finding: Finding) -> tuple[str, str, str]:
+    label = f"{finding.id} (accepted)" if finding.accepted else finding.id
+    return label, f"{finding.what} {finding.evidence}", finding.remedy
+
+
 def _as_verdict(audit: Audit) -> Verdict:
     """A case for each finding, for each experiment without one, and for what was not tested."""
     checks = [
         CheckResult(
-            name=it.id, result="skipped" if it.accepted else "failed", why=it.what, findings=[{"what": it.detail}]
+            name=it.id, result="skipped" if it.accepted else "failed", why=it.what, findings=[{"what": it.evidence}]
         )
         for it in audit.findings
     ]

@@ -11,10 +11,13 @@ import msgspec
 
 from blackstart.claims import UNTESTED, Claim, Stop, Word, decide
 from blackstart.excuses import Excused
-from reports.phrases import counted
+from reports.checkers.journey import fates_in_words
+from reports.phrases import counted, listed
 
 KINDS = {
     "loss": "Lost writes",
+    "corrupt": "A damaged database",
+    "ephemeral": "Data outside a volume",
     "duplicate": "Work done twice",
     "down": "A service stays down",
     "recovery": "Routes do not recover",
@@ -26,6 +29,8 @@ KINDS = {
 """The kinds of finding, worst first."""
 _CLAUSES = {
     "loss": "{} loses writes",
+    "corrupt": "a database of {} is damaged",
+    "ephemeral": "'down' and 'up' lose the data of {}",
     "duplicate": "writes are duplicated around a fault of {}",
     "late": "writes appear late around a fault of {}",
     "down": "{} stays down",
@@ -74,6 +79,28 @@ class Outcome(msgspec.Struct, kw_only=True):
     """The journeys' writes: how many were ``acknowledged``, and the counts of their check."""
     settings: list[str] = []
     excused: list[Excused] = []
+    intact: list[str] = []
+    """The SQLite files that passed their integrity check afterwards."""
+    kept: list[str] = []
+    """Of ``recreate``: the stores and journeys whose writes the new containers still had."""
+    plays: int = 1
+    seconds: float = 0.0
+    """With its replays."""
+
+    @property
+    def proof(self) -> str:
+        """What it has proved about data, as a clause; empty if nothing."""
+        if self.kept:
+            return f"the writes of {listed(self.kept)} outlasted 'down' and 'up'"
+        if not (self.name.startswith("power-off:") and self.name.endswith(":writes")) or self.settings:
+            return ""
+        service = self.name.split(":")[1]
+        cuts = "a power cut" if self.plays == 1 else f"{self.plays} power cuts"
+        if self.writes is not None and not self.writes.lost:
+            return f"{service} kept {counted(self.writes.acknowledged, 'write')} through {cuts}"
+        if self.journey and not fates_in_words(self.journey):
+            return f"{counted(self.journey['acknowledged'], 'write')} of the journeys outlasted {cuts} of {service}"
+        return ""
 
     @property
     def recovery(self) -> str:
@@ -105,11 +132,23 @@ class Finding(msgspec.Struct, kw_only=True):
     accepted: bool = False
     seen: int = 2
     plays: int = 2
+    log: str = ""
+    """The lines of the services' logs that explain it."""
+    remedy: str = ""
+
+    @property
+    def evidence(self) -> str:
+        """``detail`` and ``log``, which are the same for a service that stays down."""
+        return "\n".join(filter(None, dict.fromkeys([self.detail, self.log])))
 
     def as_claim(self) -> Claim:
         service = self.id.split(":")[1]
         clause = _CLAUSES[self.kind].format("all services" if service == "all" else service)
         return Claim(self.id, "refuted", clause, self.seen)
+
+
+def _worst_first(finding: Finding) -> tuple[bool, int, str]:
+    return finding.accepted, list(KINDS).index(finding.kind), finding.id
 
 
 class Untested(msgspec.Struct, frozen=True):
@@ -124,6 +163,8 @@ class Untested(msgspec.Struct, frozen=True):
         name = self.id.removeprefix(UNTESTED)
         if name == "only":
             name = "other-experiments"  # the stored id names the option, which reads badly in a sentence
+        elif name == "budget":
+            name = "experiments-beyond-the-budget"
         return Claim(name, "untested", self.why, excused=self.excused, excluded=not self.blocks)
 
 
@@ -133,6 +174,19 @@ class ServiceInfo(msgspec.Struct, frozen=True):
     store: str
     cache: bool
     restart_policy: bool
+    purpose: str = ""
+    """What a store that is often a cache counts as, and why."""
+
+
+class Dependency(msgspec.Struct, frozen=True):
+    """A link that was seen or is declared, and what ``use`` it had without a fault."""
+
+    caller: str
+    service: str
+    use: Literal["load", "jobs", "background", "none"]
+    by: list[str] = []
+    """The routes that were measured to use it."""
+    advice: str = ""
 
 
 class Audit(msgspec.Struct, kw_only=True):
@@ -144,12 +198,19 @@ class Audit(msgspec.Struct, kw_only=True):
     directory: str = ""
     command: str = "blackstart audit"
     """With the options that decide what the copy is."""
+    load_options: str = ""
+    """Those that decide what the load is."""
     seconds: float = 0.0
+    copies: int = 1
+    log: str = ""
+    """If the copy did not work: the lines of its logs that say why, and below, the run that has shown it."""
+    run: str = ""
     findings: list[Finding] = []
     untested: list[Untested] = []
     accepted: list[str] = []
     services: list[ServiceInfo] = []
     dependencies: list[tuple[str, str]] = []
+    links: list[Dependency] = []
     journeys: list[str] = []
     routes: dict[str, float] = {}
     """The median latency without a fault, in milliseconds."""
@@ -159,12 +220,14 @@ class Audit(msgspec.Struct, kw_only=True):
     def add(self, finding: Finding) -> None:
         finding.accepted = finding.id in self.accepted
         self.untested = [it for it in self.untested if it.id != f"untested:{finding.id}"]
-        self.findings = sorted([*self.findings, finding], key=lambda it: (it.accepted, list(KINDS).index(it.kind)))
+        self.findings = sorted([*self.findings, finding], key=_worst_first)
 
     def gaps(self) -> list[Untested]:
         return [it for it in self.untested if it.blocks and it.id not in self.accepted]
 
     def repeat(self, finding: Finding) -> str:
+        if not finding.playbook:
+            return " ".join(filter(None, [self.command, self.load_options, f"--only={finding.experiments[0]}"]))
         files = ["--play", f"{self.directory}/{finding.playbook}", "--targets", f"{self.directory}/{finding.targets}"]
         return f"{self.command} {shlex.join(files)}"
 
@@ -181,8 +244,8 @@ class Audit(msgspec.Struct, kw_only=True):
         clause = "nothing new was found" if self.findings else "nothing was found"
         involved = {name for finding in self.findings if not finding.accepted for name in finding.experiments}
         # Lost writes first: the first sentence gives the figures of the first excuse.
-        for outcome in sorted(self.experiments, key=lambda outcome: outcome.writes is None):
+        for outcome in sorted(self.experiments, key=lambda outcome: (not outcome.proof, outcome.writes is None)):
             if outcome.name not in involved:
-                yield replace(outcome.as_claim(), text=clause)
+                yield replace(outcome.as_claim(), text=outcome.proof or clause)
         for gap in self.untested:
             yield replace(gap.as_claim(), stopped=stop is not None)

@@ -9,11 +9,8 @@ from typing import Any
 from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, KEPT, used
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.storage import Mount, Storage
-from chaos.audit.data.stores import client_of, kind_by_image
 
 IMAGE_LABEL = "blackstart.audit"
-QUICK_CHECKS = {"interval": "2s", "retries": 1000}
-"""For health checks, so that a recovery is seen soon. The audit has its own time limits."""
 NO_DNS = {"dns": ["127.0.0.1"], "dns_search": ["."], "dns_opt": ["timeout:1", "attempts:1"]}
 """Docker's resolver may forward from the host's own network, where no rule of ours applies. Without a server to forward
 to, older versions do not answer at all, not even for a service that is down."""
@@ -107,14 +104,12 @@ class Copy:
         present = self.project.services  # some may have been skipped
         service = _only(written, KEPT)
         service["image"] = self.image_of(name)
-        service["depends_on"] = _only(written.get("depends_on") or {}, present)
         service["links"] = [link for link in written.get("links", ()) if link.partition(":")[0] in present]
         service["deploy"] = _only(written.get("deploy") or {}, {"replicas", "resources", "restart_policy"})
         if "dns" in self.allowed:
             service |= _only(written, {"dns"})
         else:
             service |= NO_DNS
-        service["healthcheck"] = _health_check(written)
         service["logging"] = {"driver": "json-file", "options": {"max-size": "20m"}}
         service["networks"] = _networks_with_aliases(written)
         return service
@@ -128,17 +123,6 @@ class Copy:
                 for name, definition in used(self.project, service, section):
                     sections[section][name] = _only(definition, {"file", "environment", "content"})
         return sections
-
-
-def _health_check(service: Service) -> dict[str, Any]:
-    written: dict[str, Any] = service.get("healthcheck") or {}
-    if written.get("disable"):
-        return written
-    check = _only(written, {"test", "timeout"}) | QUICK_CHECKS
-    kind = kind_by_image(service.get("image", ""))
-    if interval := client_of(kind).health_interval:
-        check["interval"] = interval
-    return check
 
 
 def _networks_with_aliases(service: Service) -> dict[str, Any]:

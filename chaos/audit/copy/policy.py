@@ -1,30 +1,33 @@
-"""Which keys of a Compose file a private copy keeps, replaces or leaves out. All others are refused. Pure.
+"""Which keys of a Compose file a private copy keeps, replaces or leaves out. All others are unsafe. Pure.
 
 A key is kept only if it cannot reach anything outside the container, whatever its value.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from itertools import chain
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaos.audit.copy.project import Project, Service
 
 KEPT = {
     "cap_add", "cap_drop", "command", "configs", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares",
     "cpus", "cpuset", "dns_opt", "dns_search", "domainname", "entrypoint", "environment", "expose", "extra_hosts",
-    "group_add", "hostname", "init", "mem_limit", "mem_reservation", "mem_swappiness", "memswap_limit", "pids_limit",
-    "read_only", "restart", "scale", "secrets", "security_opt", "shm_size", "stdin_open", "stop_grace_period",
-    "stop_signal", "sysctls", "tmpfs", "tty", "ulimits", "user", "working_dir",
+    "group_add", "healthcheck", "hostname", "init", "mem_limit", "mem_reservation", "mem_swappiness", "memswap_limit",
+    "pids_limit", "read_only", "restart", "scale", "secrets", "security_opt", "shm_size", "stdin_open",
+    "stop_grace_period", "stop_signal", "sysctls", "tmpfs", "tty", "ulimits", "user", "working_dir",
 }  # fmt: skip
 REPLACED = {
-    "build", "container_name", "depends_on", "deploy", "dns", "healthcheck", "image", "links", "networks", "platform",
+    "build", "container_name", "deploy", "dns", "image", "links", "networks", "platform",
     "volumes",
 }  # fmt: skip
-LEFT_OUT = {"annotations", "attach", "develop", "labels", "logging", "mac_address", "ports", "profiles", "pull_policy"}
-"""Labels would attract the host's proxies and updaters, log drivers send from the host, and a pull moves a tag."""
+LEFT_OUT = {
+    "annotations", "attach", "depends_on", "develop", "labels", "logging", "mac_address", "ports", "profiles",
+    "pull_policy",
+}  # fmt: skip
+"""Labels would attract the host's proxies and updaters, log drivers send from the host, and a pull moves a tag. The
+audit itself starts services in the order of their dependencies."""
 HARMLESS: Mapping[str, tuple[object, ...]] = {
     "network_mode": ("bridge", "default"), "ipc": ("private", "shareable"), "cgroup": ("private",),
 }  # fmt: skip
@@ -39,7 +42,18 @@ CAPABILITIES = {
 }  # fmt: skip
 SECTIONS = {"configs", "name", "networks", "secrets", "services", "version", "volumes"}
 OF_THE_HOST = ("/dev", "/proc", "/run", "/sys", "/var/run", "/var/lib/docker")
+DOCKER_SOCKET = "docker.sock"
 FILE_SECTIONS = ("secrets", "configs")
+
+
+class Unsafe(NamedTuple):
+    """A setting that a copy must not have."""
+
+    text: str
+    key: str = ""
+    """Of the service. Empty if the service would mean something else without the setting, and not just have less."""
+    item: object = None
+    """The entry of a list or the key of a mapping there; None for the whole value."""
 
 
 def refusals(project: Project) -> Iterator[tuple[str, str]]:
@@ -47,15 +61,34 @@ def refusals(project: Project) -> Iterator[tuple[str, str]]:
     for key in project.document:
         if key not in SECTIONS and not _is_extension(key):
             yield "", key
-    for name, service in project.services.items():
-        refused = chain(
-            _unknown_keys(service),
-            _privileges(service),
-            _unsafe_mounts(service),
-            _external_files(project, service),
-        )
-        for setting in refused:
-            yield name, setting
+    for name in project.services:
+        for setting in unsafe_settings(project, name):
+            yield name, setting.text
+
+
+def unsafe_settings(project: Project, name: str) -> list[Unsafe]:
+    service = project.services[name]
+    return [
+        *_unknown_keys(service),
+        *_privileges(service),
+        *_unsafe_mounts(service),
+        *_external_files(project, service),
+    ]
+
+
+def without(service: Service, settings: Sequence[Unsafe]) -> Service:
+    """A service without those of the settings that it can do without."""
+    service = dict(service)
+    for _, key, item in settings:
+        if not key:
+            continue
+        if item is None:
+            del service[key]
+        elif isinstance(service[key], list):
+            service[key] = [entry for entry in service[key] if entry != item]
+        else:
+            service[key] = {name: value for name, value in service[key].items() if name != item}
+    return service
 
 
 def _is_extension(key: str) -> bool:
@@ -63,50 +96,52 @@ def _is_extension(key: str) -> bool:
     return key.startswith("x-")
 
 
-def _unknown_keys(service: Service) -> Iterator[str]:
+def _unknown_keys(service: Service) -> Iterator[Unsafe]:
     for key, value in service.items():
         if key in KEPT | REPLACED | LEFT_OUT or _is_extension(key):
             continue
         if not value or value in HARMLESS.get(key, ()):
             continue
-        yield f"{key}: {value}" if isinstance(value, str) else key
+        text = f"{key}: {value}" if isinstance(value, str) else key
+        # Without another's volumes, its data would seem to lie in its container.
+        yield Unsafe(text) if key == "volumes_from" else Unsafe(text, key)
     for key in service.get("build", {}):
         if key not in BUILD_KEPT | BUILD_LEFT_OUT and not _is_extension(key):
-            yield f"build.{key}"
+            yield Unsafe(f"build.{key}", "build", key)
 
 
-def _privileges(service: Service) -> Iterator[str]:
+def _privileges(service: Service) -> Iterator[Unsafe]:
     for capability in service.get("cap_add", ()):
         if capability.upper().removeprefix("CAP_") not in CAPABILITIES:
-            yield f"cap_add: {capability}"
+            yield Unsafe(f"cap_add: {capability}", "cap_add", capability)
     for option in service.get("security_opt", ()):
         if not option.startswith("no-new-priv"):  # the only one that cannot grant a right
-            yield f"security_opt: {option}"
+            yield Unsafe(f"security_opt: {option}", "security_opt", option)
     resources = (service.get("deploy") or {}).get("resources", {})
     if resources.get("reservations", {}).get("devices"):
-        yield "deploy.resources.reservations.devices"
+        yield Unsafe("deploy.resources.reservations.devices", "deploy", "resources")
 
 
-def _unsafe_mounts(service: Service) -> Iterator[str]:
+def _unsafe_mounts(service: Service) -> Iterator[Unsafe]:
     for mount in service["volumes"]:
         if mount["type"] not in ("bind", "volume", "tmpfs"):
-            yield f"volumes: type {mount['type']}"
+            yield Unsafe(f"volumes: type {mount['type']}")
         elif (mount.get("volume") or {}).get("subpath"):
-            yield "volumes: subpath"
+            yield Unsafe("volumes: subpath")
         elif mount["type"] == "bind" and _of_the_host(PurePosixPath(mount["source"])):
-            yield f"volumes: {mount['source']}"
+            yield Unsafe(f"volumes: {mount['source']}", "volumes", mount)
 
 
-def _external_files(project: Project, service: Service) -> Iterator[str]:
+def _external_files(project: Project, service: Service) -> Iterator[Unsafe]:
     for section in FILE_SECTIONS:
         for name, definition in used(project, service, section):
             if definition.get("external"):
-                yield f"{section}: {name} is external"
+                yield Unsafe(f"{section}: {name} is external")
 
 
 def _of_the_host(path: PurePosixPath) -> bool:
     """Whether mounting a path would give a container the host's devices, processes or Docker engine."""
-    if path.name == "docker.sock":
+    if path.name == DOCKER_SOCKET:
         return True
     if path.is_relative_to("/run/media"):
         return False  # removable disks, on which a project may lie

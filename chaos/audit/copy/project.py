@@ -30,6 +30,26 @@ SECRET_INSIDE = re.compile(
 Service = dict[str, Any]
 
 
+class _OutputLoader(yaml.SafeLoader):
+    """Reads Compose's output, which leaves without quotes what only YAML 1.1 takes for a date or a number."""
+
+    yaml_implicit_resolvers: dict[Any, Any] = {}  # noqa: RUF012 (PyYAML fills it)
+
+
+for _tag, _pattern in {
+    "null": "null",
+    "bool": "true|false",
+    "int": "-?(0|[1-9][0-9]{0,17})",
+    "float": r"-?[0-9]{1,17}\.[0-9]+",
+}.items():
+    _OutputLoader.add_implicit_resolver(f"tag:yaml.org,2002:{_tag}", re.compile(f"({_pattern})$"), None)
+
+
+def read_output(text: str) -> Any:
+    """The document that ``compose config`` has printed."""
+    return yaml.load(text, Loader=_OutputLoader)
+
+
 class Port(NamedTuple):
     """A published TCP port. ``published`` is 0 if Docker chooses it."""
 
@@ -153,7 +173,7 @@ def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str
     done = subprocess.run(argv, cwd=directory, capture_output=True, text=True, errors="replace")
     if done.returncode:
         raise InputError("Compose cannot read the project", hint="\n".join(done.stderr.strip().splitlines()[-8:]))
-    document = yaml.safe_load(done.stdout)
+    document = read_output(done.stdout)
     _refuse_unknown_profiles(document, profiles)
     name = document.get("name") or _setting("COMPOSE_PROJECT_NAME", directory) or directory.resolve().name
     return Project(re.sub("[^-_a-z0-9]", "", name.lower()), directory, normalized(document, active, skip))
@@ -221,6 +241,14 @@ def _is_active(service: Service, profiles: Sequence[str]) -> bool:
     if not service.get("profiles") or "*" in profiles:
         return True
     return not set(profiles).isdisjoint(service["profiles"])
+
+
+def dependencies(service: Service) -> dict[str, str]:
+    """The services that must start before one, each with the condition that it waits for."""
+    conditions = {link.partition(":")[0]: "service_started" for link in service.get("links", ())}
+    for name, dependency in (service.get("depends_on") or {}).items():
+        conditions[name] = dependency["condition"]
+    return conditions
 
 
 def replicas(service: Service) -> int:

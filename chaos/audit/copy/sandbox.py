@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import math
 import os
@@ -10,7 +11,7 @@ import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from operator import itemgetter
 from pathlib import Path
 from typing import Any
@@ -18,20 +19,26 @@ from typing import Any
 import docker.errors
 
 from blackstart._shared.documents.units import format_size
-from blackstart.errors import Deviation, InputError
+from blackstart.errors import Deviation, InputError, Interrupted
+from chaos.audit import sockets
 from chaos.audit.copy import firewall, policy, removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
 from chaos.audit.copy.removal import for_agent
 from chaos.audit.copy.storage import Storage
+from chaos.audit.data.stores import client_of, kind_by_image
+from chaos.engine.stop import StopRequest
 from chaos.machines import state_dir
 from chaos.machines.agent.host import Host
 from chaos.machines.docker import engine
-from chaos.machines.docker.containers import health_of, networks_of
+from chaos.machines.docker.commands import begin_command
+from chaos.machines.docker.containers import LOG_LINES, networks_of
+from chaos.machines.docker.health import OnDemandCheck
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
-from chaos.machines.errors import tail
+from chaos.machines.errors import RuntimeFailed, tail
 from chaos.systems.external.discovery import ONE_OFF
+from reports.phrases import listed
 
 DISK_BYTES = 4 << 30
 COPIED_BYTES_MAX = 2 << 30
@@ -39,7 +46,6 @@ FILES_MAX = 500_000
 COPY_S = 1800.0
 START_S = 300.0
 PROGRESS_S = 20.0
-PAUSES_BEFORE_RETRY_S = (5, 15)
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
 
@@ -56,8 +62,13 @@ def refuse_unsafe(project: Project) -> None:
 
 
 @contextmanager
-def private_copy(project: Project, allowed: Collection[str], say: Callable[[str], None]) -> Iterator[Sandbox]:
-    """A copy with its images and its firewall, ready to be started. It is removed after the block."""
+def private_copy(
+    project: Project, allowed: Collection[str], say: Callable[[str], None], stop: StopRequest
+) -> Iterator[Sandbox]:
+    """A copy with its images and its firewall, ready to be started. It is removed after the block.
+
+    ``stop`` ends whatever waits for the copy, from any thread.
+    """
     refuse_unsafe(project)
     if why := engine.missing():
         raise InputError(f"a private copy cannot run here: {why}")
@@ -69,7 +80,7 @@ def private_copy(project: Project, allowed: Collection[str], say: Callable[[str]
         closing(helper_for(api, copy.id, directory)) as host,
     ):
         try:
-            yield Sandbox(copy, directory, api, host, say)
+            yield Sandbox(copy, directory, api, host, say, stop)
         finally:
             say(f"removing the private copy {copy.id}")
 
@@ -77,13 +88,20 @@ def private_copy(project: Project, allowed: Collection[str], say: Callable[[str]
 class Sandbox:
     """A private copy of a Compose project, with the engine's client and the privileged agent that serve it."""
 
-    def __init__(self, copy: Copy, directory: Path, api: Any, host: Host, say: Callable[[str], None]) -> None:
+    def __init__(
+        self, copy: Copy, directory: Path, api: Any, host: Host, say: Callable[[str], None], stop: StopRequest
+    ) -> None:
         self.id = copy.id
         self.project = copy.project
         self.api = api
         self.host = host
         self.say = say
+        self.stop = stop
         self._copy = copy
+        self._devices: dict[str, str] = {}
+        self._commands: Mapping[str, Sequence[str]] = {}
+        self._disk_numbers = itertools.count()
+        self._checks: dict[str, OnDemandCheck] = {}
         self._directory = directory
         self._check_mounts()
         declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in self._images().items()}
@@ -171,62 +189,57 @@ class Sandbox:
         return self.project.redact(tail(log, 8)) or f"Compose exited with {code}"
 
     def _await_exit(self, process: subprocess.Popen[bytes], command: str, timeout_s: float) -> int | None:
-        """Wait for Compose, and say what it waits for. Returns its exit code; None if it takes too long."""
+        """Wait for Compose, and say now and then that it runs. Returns its exit code; None if it takes too long."""
         began = time.monotonic()
-        while time.monotonic() < began + timeout_s:
-            with suppress(subprocess.TimeoutExpired):
-                return process.wait(PROGRESS_S)
-            awaited = self._awaited()
-            for name in awaited:
-                self.say(f"waiting for {self.log_tail(name, 1) or name}")
-            if not awaited:
-                self.say(f"'compose {command}' has run for {time.monotonic() - began:.0f} s")
-        return None
+        said_s = 0.0
+        while (code := process.poll()) is None and (took_s := time.monotonic() - began) < timeout_s:
+            if took_s > said_s + PROGRESS_S:
+                said_s = took_s
+                self.say(f"'compose {command}' has run for {took_s:.0f} s")
+            self.sleep(0.05)
+        return code
 
-    def _awaited(self) -> list[str]:
-        """The services that have started, but are not yet healthy, or as jobs not yet done."""
-        jobs = self.project.jobs()
-        awaited = []
-        for name, (container, *_) in self.containers().items():
-            if container["State"]["Status"] == "created":
-                continue  # it waits for another one
-            is_running_job = name in jobs and container["State"]["Running"]
-            if is_running_job or trouble_of(container):
-                awaited.append(name)
-        return awaited
+    def sleep(self, seconds: float) -> None:
+        """Raises :class:`Interrupted` as soon as the copy is told to stop."""
+        if self.stop.wait(seconds):
+            raise Interrupted(self.stop.reason)
 
-    def start(self, commands: Mapping[str, Sequence[str]]) -> None:
-        """Start the copy with new containers and new data, and with other ``commands`` for some services."""
+    def reset(self, commands: Mapping[str, Sequence[str]]) -> None:
+        """Remove the containers and make new data. From now on, some services have other ``commands``."""
         removal.clear(self.api, self.host, self.id)
-        document = self._copy.for_running(self.storage, self._make_storage())
-        for name, command in commands.items():
-            document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
-        deadline = time.monotonic() + START_S
-        pauses_s = list(PAUSES_BEFORE_RETRY_S)
-        while why := self._compose(document, "up", "--detach", "--no-build", timeout_s=START_S):
-            if not pauses_s or time.monotonic() >= deadline:
-                hint = "\n".join([why, *map(self.log_tail, self._awaited()), ISOLATED])
-                raise Deviation("the copy did not start", hint=hint)
-            # A database may look healthy while it initialises itself, and a migration then fails.
-            self.say("the copy did not start; trying again")
-            time.sleep(pauses_s.pop(0))
-        self._check_boot_mark()
-
-    def _make_storage(self) -> dict[str, str]:
-        """Copy the writable bind mounts and make the disks. Returns the device of each volume that has a disk."""
+        self._commands = commands
         for name in ("disks", "files"):
             (self._directory / name).mkdir(exist_ok=True)
-        # A project may mount the user's home, and with it these very copies.
-        copying = {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
         for source, target in self.storage.copies.items():
-            self.host.call("copy_tree", source=for_agent(source), target=str(target), **copying)
-        devices = {}
-        for volume, source in self.storage.disks.items():
-            image = str(self._directory / "disks" / f"{volume}.img")
-            devices[volume] = self.host.call(
-                "make_volume", image=image, size=DISK_BYTES, source=for_agent(source), **copying
-            )
-        return devices
+            self.host.call("copy_tree", source=for_agent(source), target=str(target), **_copying())
+        for volume in self.storage.disks:
+            self._make_disk(volume)
+
+    def _make_disk(self, volume: str) -> None:
+        image = str(self._directory / "disks" / f"{next(self._disk_numbers)}.img")
+        source = for_agent(self.storage.disks[volume])
+        self._devices[volume] = self.host.call("make_volume", image=image, size=DISK_BYTES, source=source, **_copying())
+
+    def up(self, services: Sequence[str]) -> None:
+        """Create and start the containers of some services, without waiting for anything."""
+        document = self._copy.for_running(self.storage, self._devices)
+        for name, command in self._commands.items():
+            document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
+        if why := self._compose(document, "up", "--detach", "--no-build", "--no-deps", *services, timeout_s=START_S):
+            raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
+        self._check_boot_mark()
+
+    def down(self, waves: Sequence[Sequence[str]]) -> None:
+        """Stop services wave by wave, and remove all that ``compose down`` and ``up`` would not bring back."""
+        containers = self.containers()
+        for wave in waves:
+            running = [container["Id"] for name, container in each_container(containers) if name in wave]
+            engine.at_once(self.api.stop, running)
+        for _, container in each_container(containers):
+            engine.remove(self.api.remove_container, container["Id"], force=True, v=True)
+        for volume in self.storage.anonymous_disks:
+            engine.remove(self.api.remove_volume, f"{self.id}_{volume}", force=True)
+            self._make_disk(volume)
 
     def _check_boot_mark(self) -> None:
         """Refuse a Compose that has told Docker to create a missing boot mark. Its versions differ in that."""
@@ -242,15 +255,51 @@ class Sandbox:
     def containers(self) -> dict[str, list[Inspected]]:
         """The containers of each service."""
         found: dict[str, list[Inspected]] = {}
-        listed = self.api.containers(all=True, filters={"label": [f"{PROJECT}={self.id}", f"{ONE_OFF}=False"]})
-        for container in sorted(map(self.api.inspect_container, listed), key=itemgetter("Name")):
+        ours = self.api.containers(all=True, filters={"label": [f"{PROJECT}={self.id}", f"{ONE_OFF}=False"]})
+        for container in sorted(map(self.api.inspect_container, ours), key=itemgetter("Name")):
             found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
         return found
 
-    def log_tail(self, service: str, lines: int = 5) -> str:
-        """The end of a service's output."""
+    def running(self) -> dict[str, list[Inspected]]:
+        """The containers of each service whose first one runs."""
+        return {name: found for name, found in self.containers().items() if found[0]["State"]["Running"]}
+
+    def trouble_of(self, service: str, container: Inspected) -> str:
+        """Why a container is not ready; empty if it is, or if it is a job that has succeeded."""
+        status, code = container["State"]["Status"], container["State"]["ExitCode"]
+        if status == "exited" and code == 0:
+            return ""
+        if status != "running":
+            return f"its container is {status} (exit code {code})"
+        pause_s = client_of(self.kind_by_image(service)).recheck_s
+        check = self._checks.setdefault(container["Id"], OnDemandCheck(self.api, pause_s)).result(container)
+        return "" if check is None else check.trouble
+
+    def kind_by_image(self, service: str) -> str:
+        return kind_by_image(self.project.services[service].get("image", ""))
+
+    def execute(self, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+        """Run a command in a service's first container. Returns its exit code and output; raises ``TimeoutError``."""
+        try:
+            return begin_command(self.api, self.containers()[service][0]["Id"], argv).result(timeout_s)
+        except RuntimeFailed as error:
+            return 1, str(error)
+
+    def memory_bytes(self) -> int:
+        """What the running containers use."""
+        total = 0
+        for _, container in each_container(self.running()):
+            total += self.api.stats(container["Id"], stream=False, one_shot=True)["memory_stats"].get("usage", 0)
+        return total
+
+    def output(self, service: str, lines: int = LOG_LINES) -> str:
+        """The end of what a service has printed, without the project's secrets."""
         output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
-        distinct_lines = dict.fromkeys(self.project.redact(output).splitlines())
+        return self.project.redact(output)
+
+    def log_tail(self, service: str, lines: int = 5) -> str:
+        """The last lines of a service's output, for a message."""
+        distinct_lines = dict.fromkeys(self.output(service, lines).splitlines())
         return "\n".join(f"{service} | {line[:300]}" for line in distinct_lines)
 
     def sync(self) -> None:
@@ -268,8 +317,11 @@ class Sandbox:
                 services[address] = name
         return services
 
-    def count_requests(self, ports: Collection[int]) -> None:
-        """Begin to count the packets with data that go to these ports."""
+    def count_requests(self) -> None:
+        """Begin to count the packets with data that go to the ports on which services listen now."""
+        ports = set()
+        for _, container in each_container(self.running()):
+            ports.update(sockets.listening(container["State"]["Pid"]))
         subnets = []
         for network in self.api.networks(filters={"label": f"{PROJECT}={self.id}"}):
             for addresses in network["IPAM"]["Config"]:
@@ -288,6 +340,12 @@ class Sandbox:
         return by_link
 
 
+def _copying() -> dict[str, Any]:
+    """The arguments with which the agent copies a bind mount."""
+    # A project may mount the user's home, and with it these very copies.
+    return {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
+
+
 def each_container(by_service: Mapping[str, list[Inspected]]) -> Iterator[tuple[str, Inspected]]:
     """Each container, with the name of its service."""
     for name, containers in by_service.items():
@@ -303,15 +361,3 @@ def address_of(container: Inspected) -> str:
 def root_of(container: Inspected) -> str:
     """The path by which the privileged agent sees the files of a running container."""
     return f"/proc/{container['State']['Pid']}/root"
-
-
-def trouble_of(container: Inspected) -> str:
-    """Why a container is not ready; empty if it is, or if it is a job that has succeeded."""
-    status = container["State"]["Status"]
-    if status == "running":
-        check = health_of(container)
-        return "" if check is None else check.trouble
-    code = container["State"]["ExitCode"]
-    if status == "exited" and code == 0:
-        return ""
-    return f"its container is {status} (exit code {code})"

@@ -1,23 +1,22 @@
-"""Finds out about a data store in a private copy: how to log in, where its data is, and whether it is a cache."""
+"""Finds out about a data store in a private copy: how to log in, where its data is, and what it is for."""
 
 from __future__ import annotations
 
-import os
 from base64 import b64decode
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import PurePosixPath
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import Deviation
-from chaos.audit import gaps
 from chaos.audit.copy.sandbox import Sandbox, address_of, root_of
 from chaos.audit.data import stores
-from chaos.audit.gaps import CACHE_LABEL, Gap
+from chaos.audit.data.purposes import CACHE_LABEL, purpose_of
 from chaos.audit.model import Store
 from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected
 from loadgen.clients import SHIPPED
-from loadgen.clients.base import PASSWORD_VARIABLE, TABLE, Login, StoreClient
+from loadgen.clients.base import TABLE, Login, StoreClient, Usage
 from loadgen.custom.plugin import load_client
 
 SECRET_FILE_BYTES = 4096
@@ -25,9 +24,9 @@ SECRET_FILE_BYTES = 4096
 
 def connect(sandbox: Sandbox, service: str, store: Store) -> StoreClient:
     """An open client of a store. Raises :class:`BadClient`, or an error of its driver."""
-    os.environ[PASSWORD_VARIABLE] = store.password
     client = load_client(store.kind, (), store.settings)()
     assert isinstance(client, StoreClient)
+    client.password = store.password
     address = address_of(sandbox.containers()[service][0])
     if not address:  # drivers would default to localhost
         raise Deviation(f"{service} is not running")
@@ -35,54 +34,44 @@ def connect(sandbox: Sandbox, service: str, store: Store) -> StoreClient:
     return client
 
 
-class StoreDiscovery:
-    """Examines the store in one container of a service. What cannot be tested is added to ``found_gaps``."""
+def write_mark(client: StoreClient, value: str) -> None:
+    client.invoke(Invocation("enqueue" if client.is_queue else "write", TABLE, value))
 
-    def __init__(self, sandbox: Sandbox, service: str, container: Inspected, found_gaps: list[Gap]) -> None:
+
+def has_mark(client: StoreClient, value: str) -> bool:
+    """Whether a store still has the value of :func:`write_mark`. A queue gives it up."""
+    if not client.is_queue:
+        return client.invoke(Invocation("read", TABLE)) == value
+    return value in iter(lambda: client.invoke(Invocation("dequeue", TABLE)), None)
+
+
+def with_purpose(sandbox: Sandbox, service: str, store: Store) -> Store:
+    """The store with what it is for, as the commands that it has received so far show."""
+    client = stores.client_of(store.kind)
+    usage = Usage()
+    if client.is_often_a_cache and store.settings is not None:
+        with suppress(Exception):  # each driver has its own; without statistics it is no cache
+            usage = connect(sandbox, service, store).usage()
+    labels = sandbox.project.services[service].get("labels") or {}
+    purpose = purpose_of(service, str(labels.get(CACHE_LABEL, "")), client, store.persistence, usage)
+    is_queue = client.is_queue or bool(usage.queue_commands)
+    return replace(store, cache=purpose.is_cache, is_queue=is_queue, purpose=purpose.text)
+
+
+class StoreDiscovery:
+    """Examines the store in one container of a service."""
+
+    def __init__(self, sandbox: Sandbox, service: str, container: Inspected) -> None:
         self._sandbox = sandbox
         self._service = service
         self._container = container
-        self._gaps = found_gaps
-        self._written = sandbox.project.services[service]
 
     def store(self, kind: str, port: int) -> Store:
+        """The store, without its purpose."""
+        store = Store(kind, cache=False, why_no_client="Blackstart has no client for it")
         if kind in SHIPPED:
-            store, why_untested = self._log_in(kind, port)
-        else:
-            store, why_untested = Store(kind, cache=False), "Blackstart has no client for it"
-        store = replace(store, data=self._data(store.persistence.directory))
-        store = replace(store, cache=self._is_cache(store))
-        if not store.data:
-            why_untested = "disk faults need its data on a volume that no other container uses, with no mount below it"
-        if why_untested:
-            has_image = bool(stores.kind_by_image(self._written.get("image", "")))
-            self._gaps.append(gaps.of_writes(self._service, store, why_untested, has_image=has_image))
-        return store
-
-    def _is_cache(self, store: Store) -> bool:
-        """Whether a store may lose its data. A guess is noted as a gap."""
-        labels = self._written.get("labels") or {}
-        if label := str(labels.get(CACHE_LABEL, "")):
-            return label.lower() == "true"
-        client = stores.client_of(store.kind)
-        if client.is_in_memory:
-            return True
-        if not client.is_often_a_cache:
-            return False
-        if store.persistence.volatile:
-            return True
-        if client.is_set_up_to_last(store.persistence):
-            return False
-        if "cache" in self._service.lower():
-            return True
-        if self._is_on_named_mount(store.persistence.directory or store.data):
-            return False  # somebody gave its data a place that outlasts the container
-        self._gaps.append(gaps.of_doubtful_cache(self._service))
-        return True
-
-    def _is_on_named_mount(self, directory: str) -> bool:
-        named = [mount["target"] for mount in self._written["volumes"] if mount["source"]]
-        return any(map(PurePosixPath(directory).is_relative_to, named))
+            store = self._log_in(kind, port)
+        return replace(store, data=self._data(store.persistence.directory))
 
     def _data(self, directory: str) -> str:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
@@ -90,7 +79,8 @@ class StoreDiscovery:
         disks = []
         for disk in self._sandbox.storage.disks_of(self._service):
             # A disk fault would miss the data in a mount below the disk.
-            if not any(point.startswith(f"{disk}/") for point in mount_points):
+            has_mount_below = any(point.startswith(f"{disk}/") for point in mount_points)
+            if not has_mount_below and not self._sandbox.storage.sharers(self._service, disk):
                 disks.append(disk)
         if not directory:
             return self._fullest(disks)
@@ -107,26 +97,25 @@ class StoreDiscovery:
                 fullest, most_bytes = disk, sum(sizes.values())
         return fullest
 
-    def _log_in(self, kind: str, port: int) -> tuple[Store, str]:
+    def _log_in(self, kind: str, port: int) -> Store:
         """The store with the first login that can write; or without one, and why."""
         errors = []
         for login in dict.fromkeys(stores.logins(kind, self._variable, self._container["Args"])):
             self._sandbox.project.secrets.add(login.password)
             store = Store(kind, cache=False, settings=_settings(login, port), password=login.password)
             try:
-                return self._tried(store), ""
+                return self._tried(store)
             except BadClient as error:  # its driver is missing
-                return Store(kind, cache=False), str(error)
+                return Store(kind, cache=False, why_no_client=str(error))
             except Exception as error:  # each driver has its own
                 message = " ".join(str(error).split()) or repr(error)
                 errors.append(self._sandbox.project.redact(message))
-        return Store(kind, cache=False), f"no login from its environment can write: {errors[0]}"
+        return Store(kind, cache=False, why_no_client=f"no login from its environment can write: {errors[0]}")
 
     def _tried(self, store: Store) -> Store:
         """Write to the store once, and add how it keeps its data."""
         client = connect(self._sandbox, self._service, store)
-        write = "enqueue" if "enqueue" in client.functions else "write"
-        client.invoke(Invocation(write, TABLE, "trial"))
+        write_mark(client, "trial")
         return replace(store, persistence=client.persistence())
 
     def _variable(self, name: str) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Container, Greeting, Login, StoreClient
@@ -29,15 +29,32 @@ def greetings() -> dict[str, Greeting]:
     return {client.name: client.greeting for client in SHIPPED.values()}
 
 
-def kind_by_image(image: str) -> str:
-    """The kind of store that an image has; empty if it is none that an audit knows."""
+def image_name(image: str) -> str:
+    """An image's name without registry, owner, tag and digest."""
     without_digest = image.partition("@")[0]
     name_and_tag = without_digest.rpartition("/")[2]
-    name = name_and_tag.partition(":")[0]
+    return name_and_tag.partition(":")[0]
+
+
+def kind_by_image(image: str) -> str:
+    """The kind of store that an image has; empty if it is none that an audit knows."""
+    name = image_name(image)
     for kind, pattern in images().items():
         if re.fullmatch(pattern, name):
             return kind
     return ""
+
+
+def identify(by_image: str, protocols: Mapping[int, str]) -> tuple[str, int]:
+    """The kind of store in a container, if any, and its main port, from what answers on its ports; 0 if it has none.
+
+    A known image wins, because some stores also speak the protocols of others.
+    """
+    possible = [by_image] if by_image else images()
+    for port, protocol in protocols.items():
+        if protocol in possible:
+            return protocol, port
+    return by_image, next(iter(protocols), 0)
 
 
 def safe_command(kind: str, command: Sequence[str]) -> list[str] | None:

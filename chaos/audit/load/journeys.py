@@ -1,35 +1,39 @@
-"""Tries journeys on the private copy before the series: which prove themselves, and which links their writes use."""
+"""Plays journeys on the private copy outside a game day: which prove themselves, and what becomes of their writes."""
 
 from __future__ import annotations
 
 import os
-import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
 from blackstart.errors import Deviation, InputError
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.gaps import Gap
-from chaos.audit.model import Link, Traffic
-from chaos.machines.docker.commands import begin_command
-from chaos.machines.errors import RuntimeFailed
+from chaos.audit.load.reach import Reach, Use
+from chaos.audit.model import Traffic
 from loadgen.custom.recorder import Orders
 from loadgen.journey import file
 from loadgen.journey.proof import Unproven
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
+from loadgen.workloads.journey import Written
+from reports.rundir.clock import boot_s
 
 WRITES = 10
+POLL_S = 0.25
 AFTERWARDS_S = 1.0
 """For work in the background."""
 
 
 class Trials:
-    def __init__(self, sandbox: Sandbox, orders: Orders) -> None:
+    """The journeys on one copy. ``orders`` is asked for each request, because new containers have new addresses."""
+
+    def __init__(self, sandbox: Sandbox, orders: Callable[[], Orders]) -> None:
         self._sandbox = sandbox
         self._orders = orders
         self._proven: list[Trial] = []
+        self._written: list[tuple[Trial, Written]] = []
 
     def proven(self, traffic: Traffic, gaps: list[Gap]) -> Traffic:
         """The traffic without the generated journeys that do not prove themselves, which are added to ``gaps``.
@@ -56,26 +60,38 @@ class Trials:
         return replace(traffic, journeys=kept, host=traffic.host if kept else "")
 
     def _execute(self, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
-        containers = self._sandbox.containers()
-        if service not in containers:
+        if service not in self._sandbox.containers():
             raise InputError(f"a journey's setup names the service '{service}', which the project does not have")
-        try:
-            return begin_command(self._sandbox.api, containers[service][0]["Id"], argv).result(timeout_s)
-        except RuntimeFailed as error:
-            return 1, str(error)
+        return self._sandbox.execute(service, argv, timeout_s)
 
-    def links_of_writes(self) -> set[Link]:
-        """The links that carry more packets while the journeys write than in as much time without."""
-        if not self._proven:
-            return set()
-        began_s = time.monotonic()
-        before = self._sandbox.requests()
+    def write(self) -> None:
+        """Write once with each journey, and read that back as the load does."""
         for trial in self._proven:
-            for _ in range(WRITES):
+            with suppress(Failed):
+                written = trial.visitor.write(trial.terms)
+                self._written.append((trial, written))
+                trial.visitor.read(written)
+
+    def use(self, reach: Reach) -> Use:
+        """The links that a write uses, and the time of a write with its read."""
+
+        def write_only() -> None:
+            for trial in self._proven:
                 with suppress(Failed):
                     trial.visitor.write(trial.terms)
-        time.sleep(AFTERWARDS_S)
-        between = self._sandbox.requests()
-        time.sleep(time.monotonic() - began_s)
-        idle = self._sandbox.requests() - between
-        return {link for link, packets in (between - before - idle).items() if packets >= WRITES / 2}
+
+        return Use(reach.of(write_only, WRITES, AFTERWARDS_S).links, reach.of(self.write).took_s)
+
+    def await_writes(self) -> int:
+        """Wait until those of :meth:`write` can be read, and forget those that never can. Returns how many are left."""
+        while (missing := self._missing()) and boot_s() < max(written.due_s for _, written in missing):
+            self._sandbox.sleep(POLL_S)
+        self._written = [entry for entry in self._written if entry not in missing]
+        return len(self._written)
+
+    def lost(self) -> int:
+        """How many of those writes cannot be found any more. Raises :class:`Failed`."""
+        return len(self._missing())
+
+    def _missing(self) -> list[tuple[Trial, Written]]:
+        return [(trial, written) for trial, written in self._written if not trial.visitor.read(written)]

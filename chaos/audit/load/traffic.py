@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -14,12 +14,13 @@ from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.gaps import Gap
+from chaos.audit.load import entries
 from chaos.audit.load.openapi import routes_in
-from chaos.audit.model import Traffic
+from chaos.audit.model import Traffic, role_of
 from chaos.journeys.draft import file_name
 from chaos.journeys.from_specification import journeys_of
 from chaos.journeys.specification import Specification
-from chaos.systems.external.file import JOURNEYS_MAX
+from chaos.systems.external.file import JOURNEYS_MAX, OwnLoad
 from chaos.systems.external.load import require_locust
 from loadgen.custom.ports import host_and_port, is_localhost
 from loadgen.journey import file as journey_file
@@ -41,30 +42,38 @@ def traffic_of(
 
     ``generate`` adds the journeys that can be made from that file.
     """
-    ports = {}
-    # Where Docker chooses the published port, the container's own stands for it, unless another is published there.
-    for port in sorted(project.ports(), key=lambda port: port.published):
-        ports[port.published or port.target] = (port.service, port.target)
-    urls = [_with_scheme(url) for url in urls]
-    for url in urls:
-        _check(url, ports, "--url")
+    traffic = Traffic(entries.published(project))
+    given, urls = urls, []
+    for url in given:
+        traffic, confined = _within_the_copy(project, traffic, _with_scheme(url), "--url")
+        urls.append(confined)
     if (openapi and locustfile) or ((openapi or locustfile) and len(urls) > 1):
         raise InputError("--openapi and --locustfile exclude each other, and take one --url at most, as their base")
     base = urls[0].rstrip("/") if urls else ""
     if locustfile and journeys:
         raise InputError("--locustfile and --journey exclude each other", hint="A locustfile can declare its writes.")
     if locustfile:
-        return _from_locustfile(locustfile, base, ports), []
+        return _from_locustfile(project, traffic, locustfile, base), []
     if len(urls) > ROUTES_MAX:
         raise InputError(f"--url is given {len(urls)} times; the limit is {ROUTES_MAX}")
-    traffic = Traffic(ports, tuple(dict.fromkeys(urls)))
+    traffic = replace(traffic, urls=tuple(dict.fromkeys(urls)))
     if journeys:
         # A URL without a path only says where the journeys go.
         routes = tuple(url for url in traffic.urls if urlsplit(url).path)
         traffic = replace(traffic, urls=routes, host=_origin(base), journeys=_texts_of(journeys))
     if openapi:
-        return _with_openapi(traffic, Specification(openapi), base, generate=generate)
+        return with_openapi(traffic, Specification(openapi), base, generate=generate)
     return traffic, []
+
+
+def traffic_as_in(load: OwnLoad, project: Project) -> Traffic:
+    """The URLs of a target file, so that discovery waits for them."""
+    by_role = {role_of(name): name for name in project.services}
+    ports = {}
+    for port, destination in load.ports.items():
+        role, _, inside = destination.partition(":")
+        ports[int(port)] = (by_role.get(role, role), int(inside))
+    return Traffic(ports, tuple(load.urls), aliases=tuple(name.lower() for name in load.aliases))
 
 
 def _origin(url: str) -> str:
@@ -90,23 +99,25 @@ def _with_scheme(url: str) -> str:
     return f"http://{url}"
 
 
-def _from_locustfile(locustfile: Path, base: str, ports: Mapping[int, tuple[str, int]]) -> Traffic:
+def _from_locustfile(project: Project, traffic: Traffic, locustfile: Path, base: str) -> Traffic:
     require_locust()
-    hosts = [base] if base else list(_hosts_in(locustfile))
-    for host in hosts:
-        _check(host, ports, f"the host in {locustfile}")
+    hosts = []
+    for host in [base] if base else _hosts_in(locustfile):
+        traffic, confined = _within_the_copy(project, traffic, host, f"the host in {locustfile}")
+        hosts.append(confined)
     if not hosts:
         common_host = "/"  # discovery finds it
     elif len(set(hosts)) == 1:
         common_host = hosts[0]
     else:
         common_host = ""  # each class of users keeps its own
-    return Traffic(ports, locustfile=str(locustfile.absolute()), host=common_host)
+    return replace(traffic, locustfile=str(locustfile.absolute()), host=common_host)
 
 
-def _with_openapi(
+def with_openapi(
     traffic: Traffic, specification: Specification, base: str, *, generate: bool
 ) -> tuple[Traffic, list[Gap]]:
+    """The traffic with a file's routes as its URLs, and why others are left out. Raises :class:`InputError`."""
     if not urlsplit(base).path:
         base += specification.base_path()
     urls, left_out = routes_in(specification, base)
@@ -151,22 +162,56 @@ def _with_generated(
     return replace(traffic, host=_origin(base), journeys=journeys, generated=generated)
 
 
-def _check(url: str, ports: Mapping[int, tuple[str, int]], source: str) -> None:
-    """Raise :class:`InputError` for a URL that does not lead to a published port of the project."""
-    published = ", ".join(f"localhost:{port} ({service})" for port, (service, _) in sorted(ports.items()))
-    hint = f"Load goes only to the private copy, by the ports that the project publishes: {published or 'none'}."
-    if url.startswith("/") and ports:
-        return
+def _within_the_copy(project: Project, traffic: Traffic, url: str, source: str) -> tuple[Traffic, str]:
+    """The traffic with the port that a URL needs, and the URL as the load has it.
+
+    Raises :class:`InputError` for one that does not lead to a service of the project.
+    """
+    if url.startswith("/"):
+        return traffic, url
     try:
         host, port = host_and_port(url)
     except (ValueError, KeyError):
         host, port = "", 0
-    if not host or urlsplit(url).scheme not in ("http", "https"):
-        raise InputError(f"{source} is not of the form http://localhost:PORT/PATH", hint=hint)
-    if "@" in urlsplit(url).netloc:
+    parts = urlsplit(url)
+    if not host or parts.scheme not in ("http", "https"):
+        raise InputError(f"{source} is not of the form http://localhost:PORT/PATH", hint=_destinations(project))
+    if "@" in parts.netloc:
         raise InputError(f"{source} has a password, which would be stored with the report", hint="Use a locustfile.")
-    if not is_localhost(host) or port not in ports:
-        raise InputError(f"{source} names {host}:{port}, which is not a published port of the project", hint=hint)
+    if is_localhost(host) and port in entries.published(project):
+        return traffic, url
+    if destination := _named(project, host, port):
+        traffic, port = traffic.reaching(*destination)
+        return traffic, parts._replace(netloc=f"localhost:{port}").geturl()
+    if entry := _behind_a_proxy(project, host, parts.path or "/"):
+        traffic, port = traffic.reaching(entry.service, entry.port)
+        # The proxy would have ended TLS.
+        return replace(traffic, aliases=(*traffic.aliases, host)), parts._replace(
+            scheme="http", netloc=f"{host}:{port}"
+        ).geturl()
+    raise InputError(f"{source} names {host}:{port}, which is not a port of the project", hint=_destinations(project))
+
+
+def _named(project: Project, host: str, port: int) -> tuple[str, int] | None:
+    """The service and port that a URL means by the service's name, or by a port that only one service exposes."""
+    for name in project.services:
+        if name.lower() == host:
+            return name, port
+    exposing = [destination for destination in entries.unpublished(project) if destination[1] == port]
+    if is_localhost(host) and len(exposing) == 1:
+        return exposing[0]
+    return None
+
+
+def _behind_a_proxy(project: Project, host: str, path: str) -> entries.Proxied | None:
+    matching = [entry for entry in entries.proxied(project) if entry.host == host and path.startswith(entry.path)]
+    return max((entry for entry in matching if entry.port), key=lambda entry: len(entry.path), default=None)
+
+
+def _destinations(project: Project) -> str:
+    places = [f"localhost:{port} ({service})" for port, (service, _) in sorted(entries.published(project).items())]
+    places += [f"{service}:{port}" for service, port in sorted(entries.unpublished(project))]
+    return f"Load goes only to the private copy: {', '.join([*places, 'or any SERVICE:PORT'])}."
 
 
 def _hosts_in(locustfile: Path) -> Iterator[str]:

@@ -2,32 +2,36 @@
 
 from __future__ import annotations
 
+import math
+import os
 import re
 import secrets
+import shlex
 import tempfile
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from blackstart._shared.documents.source import read_text
-from blackstart.claims import Stop
-from blackstart.errors import Deviation, InputError, Interrupted
-from chaos.audit.auditor import Auditor
-from chaos.audit.discovery import expected
-from chaos.audit.load.traffic import traffic_of
+from blackstart.errors import InputError
+from chaos.audit.expectation import expected
+from chaos.audit.load.traffic import traffic_as_in
 from chaos.audit.model import Traffic
 from chaos.audit.runner import targets_on
-from chaos.audit.series import chosen, conceivable, series
+from chaos.audit.series import refuse_inconceivable
 from chaos.commands.compose import show
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,
     Allowed,
     Files,
+    FollowLinks,
     GenerateWrites,
     Journeys,
+    Limits,
     Locustfile,
     OpenApi,
     Profiles,
@@ -36,6 +40,7 @@ from chaos.commands.compose.options import (
     Urls,
     split,
 )
+from chaos.commands.compose.playing import play_series
 from chaos.commands.new_files import make_directory
 from chaos.commands.run import finish, play
 from chaos.commands.terminal import console, results
@@ -43,6 +48,7 @@ from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
 from chaos.systems.external.environment import TargetFileEnvironment
+from loadgen.clients.base import PASSWORD_VARIABLE
 from reports.audit import render
 from reports.audit.result import KINDS, Audit, Untested
 
@@ -60,6 +66,7 @@ def audit(
     locustfile: Locustfile = None,
     journeys: Journeys = None,
     generate: GenerateWrites = None,
+    follow: FollowLinks = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
     allowed: Allowed = None,
@@ -69,6 +76,12 @@ def audit(
     ] = None,
     timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
     recovery: Annotated[str, typer.Option(help="How long recovery may take.")] = f"{RECOVERY_S:g}s",
+    budget: Annotated[
+        str | None, typer.Option(help="Play only the most valuable experiments that fit, such as 5m.")
+    ] = None,
+    copies: Annotated[
+        int | None, typer.Option(min=1, max=16, help="Copies that play side by side; by default, as many as fit.")
+    ] = None,
     playbook: Annotated[str | None, typer.Option("--play", help="Play this playbook instead of the series.")] = None,
     targets: Annotated[Path | None, typer.Option(metavar="FILE", help="The target file for --play.")] = None,
     out: Annotated[Path, typer.Option(help="Where the audit's directory goes.")] = Path("runs"),
@@ -80,78 +93,64 @@ def audit(
 
     Your running project and its data are never touched.
     """
-    timeout_s, recovery_s = _seconds("--timeout", timeout, 2, 120), _seconds("--recovery", recovery, 5, 3600)
+    limits = Limits(
+        timeout_s=_seconds("--timeout", timeout, 2, 120),
+        recovery_s=_seconds("--recovery", recovery, 5, 3600),
+        budget_s=_seconds("--budget", budget, 10, 86400) if budget else math.inf,
+        copies=copies,
+    )
     if as_markdown and (as_json or dry):
         raise InputError("--markdown cannot go with --json or --dry-run")
     if bool(playbook) != bool(targets) or (
-        playbook and any((urls, openapi, locustfile, journeys, only, accept, dry, as_markdown))
+        playbook and any((urls, openapi, locustfile, journeys, only, accept, budget, copies, dry, as_markdown))
     ):
         raise InputError("--play and --targets go together, and their files decide the load and the faults")
     accepted = _accepted(accept) if accept else []
     subject = Subject(files, profiles, skipped, allowed)
-    traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate)
-    chosen(conceivable(list(subject.project.services)), only := split(only))
+    traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
+    only = split(only)
+    refuse_inconceivable(list(subject.project.services), only)
     if playbook and targets:
         _play_one(subject, traffic, playbook, targets, out, as_json=as_json)
     if dry:
-        show.plan(subject, expected(subject.project, traffic), only, timeout_s, as_json=as_json)
+        show.plan(subject, expected(subject.project, traffic), only, limits, as_json=as_json)
         return
     directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
     untested = [gap.as_untested(only) for gap in gaps]
     untested += [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
+    untested += [Untested(f"untested:{left_out.id}", left_out.why) for left_out in subject.left_out]
     result = Audit(
         project=subject.project.name,
         directory=str(directory),
         command=subject.command,
+        load_options=_load_options(urls, openapi, locustfile, journeys),
         accepted=accepted,
         untested=untested,
     )
     make_directory(directory)
-    _audit(subject, traffic, only, result, timeout_s, recovery_s)
+    play_series(subject, traffic, only, result, limits)
     show.result(result, results(beside_json=as_json or as_markdown))
     if as_json or as_markdown:
         print((directory / (render.RESULT if as_json else render.SUMMARY)).read_text(encoding="utf-8").rstrip())
     raise typer.Exit(result.exit_code)
 
 
-def _audit(
-    subject: Subject, traffic: Traffic, only: list[str], result: Audit, timeout_s: float, recovery_s: float
-) -> None:
-    """Play the series. However that ends, the report has what was found until then."""
-    began, directory = time.monotonic(), Path(result.directory)
-    stop: Stop | None = Stop("aborted", "Blackstart itself failed")
-    try:
-        with subject.running(traffic, directory, timeout_s) as runner:
-            auditor = Auditor(runner, result, recovery_s, lambda finding: show.finding(finding, console()))
-            result.untested += [gap.as_untested(only) for gap in runner.discovery.gaps]
-            show.discovered(result)
-            experiments = chosen(everything := list(series(runner.layout)), only)
-            if left_out := len(everything) - len(experiments):
-                result.untested.append(Untested("untested:only", f"--only leaves out {left_out} of the experiments"))
-            for number, experiment in enumerate(experiments):
-                show.progress(experiments, number, runner.layout, timeout_s)
-                auditor.examine(experiment)
-        stop = None
-    except (KeyboardInterrupt, Interrupted, Deviation) as error:
-        if not result.services:
-            raise
-        stop = Stop("aborted" if isinstance(error, Deviation) else "interrupted", str(error) or "a person stopped it")
-        result.untested.append(Untested("untested:rest", f"the audit ended early: {stop.reason}", blocks=True))
-    finally:
-        result.seconds = round(time.monotonic() - began, 1)
-        result.conclude(stop)
-        if any(directory.iterdir()):
-            render.publish(result, directory)
-        else:
-            directory.rmdir()
+def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys) -> str:
+    options = {"url": urls or (), "openapi": [openapi], "locustfile": [locustfile], "journey": journeys or ()}
+    return shlex.join(f"--{name}={value}" for name, values in options.items() for value in values if value)
 
 
 def _play_one(subject: Subject, traffic: Traffic, playbook: str, targets: Path, out: Path, *, as_json: bool) -> None:
     find(playbook)
     load = targets_on("copy", targets).load
-    traffic = traffic_of(subject.project, load.urls, None, None)[0] if load else traffic
-    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
-        prepared = runner.prepare(playbook, targets)
+    if load is not None:
+        traffic = replace(traffic, follows_links=False, generates=False)
+    if load is not None and load.urls and load.ports:
+        traffic = traffic_as_in(load, subject.project)
+    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, _):
+        prepared, password = runner.prepare(playbook, targets)
+        if password is not None:
+            os.environ[PASSWORD_VARIABLE] = password
         environment = TargetFileEnvironment(prepared.topology_path)
         game, verdict = play(environment, prepared, RunOptions(out=out), console(), None, no_human=False)
         runner.redact(game.run)

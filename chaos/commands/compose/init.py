@@ -16,6 +16,7 @@ from chaos.commands.compose.options import (
     TIMEOUT_S,
     Allowed,
     Files,
+    FollowLinks,
     GenerateWrites,
     Journeys,
     Locustfile,
@@ -38,6 +39,7 @@ def init(
     locustfile: Locustfile = None,
     journeys: Journeys = None,
     generate: GenerateWrites = None,
+    follow: FollowLinks = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
     allowed: Allowed = None,
@@ -57,11 +59,14 @@ def init(
         print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
     subject = Subject(files, profiles, skipped, allowed)
-    traffic, left_out = subject.traffic(urls, openapi, locustfile, journeys, generate)
+    traffic, left_out = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
     make_directory(out)
-    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as runner:
+    with (
+        tempfile.TemporaryDirectory() as scratch,
+        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+    ):
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, RECOVERY_S))
     targets, playbook, *_ = write_new(texts, out)
-    for gap in (*left_out, *runner.discovery.gaps):
+    for gap in (*left_out, *discovery.gaps):
         typer.echo(f"note: {gap.why}", err=True)
     print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")

@@ -5,22 +5,26 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import typer
 
 from blackstart.errors import InputError
 from chaos.audit.copy import project
 from chaos.audit.copy.firewall import ALLOWANCES
-from chaos.audit.copy.sandbox import private_copy, refuse_unsafe
+from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
+from chaos.audit.copy.trimming import trimmed
+from chaos.audit.discovery import Discovery
 from chaos.audit.gaps import Gap
 from chaos.audit.load.traffic import traffic_of
 from chaos.audit.model import Traffic
 from chaos.audit.runner import Runner
 from chaos.commands.operating.suite import signals_interrupt
 from chaos.commands.terminal import console
+from chaos.engine.stop import StopRequest
 from chaos.nemesis.lockout import refuse_if_locked
 
 TIMEOUT_S, RECOVERY_S = 10.0, 45.0
@@ -41,7 +45,15 @@ GenerateWrites = Annotated[
     bool | None,
     typer.Option(
         "--generate-writes/--no-generate-writes",
-        help="Whether to make journeys from --openapi; by default, unless there is an --allow.",
+        help="Whether to make journeys from an OpenAPI file; by default, unless there is an --allow.",
+        show_default=False,
+    ),
+]
+FollowLinks = Annotated[
+    bool | None,
+    typer.Option(
+        "--follow-links/--no-follow-links",
+        help="Whether to look for routes in pages and for an OpenAPI file; by default, unless there is an --allow.",
         show_default=False,
     ),
 ]
@@ -53,6 +65,13 @@ Skipped = Annotated[
 Allowed = Annotated[
     list[str] | None, typer.Option("--allow", help="Let the copy reach: dns, outside or host; repeatable.")
 ]
+
+
+class Limits(NamedTuple):
+    timeout_s: float
+    recovery_s: float
+    budget_s: float
+    copies: int | None
 
 
 def split(values: Sequence[str] | None) -> list[str]:
@@ -67,7 +86,7 @@ class Subject:
         self.skipped, self.allowed = split(skipped), split(allowed)
         if unknown := set(self.allowed) - set(ALLOWANCES):
             raise InputError(f"--allow takes {', '.join(ALLOWANCES)}, not '{min(unknown)}'")
-        self.project = project.load(files or (), split(profiles), self.skipped)
+        self.project, self.left_out = trimmed(project.load(files or (), split(profiles), self.skipped))
         refuse_unsafe(self.project)
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]
@@ -81,20 +100,35 @@ class Subject:
             console().print(f"  {text}", style="dim", markup=False, emoji=False, soft_wrap=True)
 
     def traffic(
-        self, urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys, generate: GenerateWrites
+        self,
+        urls: Urls,
+        openapi: OpenApi,
+        locustfile: Locustfile,
+        journeys: Journeys,
+        generate: GenerateWrites,
+        follow: FollowLinks,
     ) -> tuple[Traffic, list[Gap]]:
         """The load that the options describe, and what it leaves out."""
         # With any allowance the copy may reach production, and so would writes that nobody has seen.
-        is_held_back = bool(generate is None and openapi and self.allowed)
-        writes = generate is not False and not is_held_back
+        writes = not self.allowed if generate is None else generate
+        follows = not self.allowed if follow is None else follow
         traffic, gaps = traffic_of(self.project, urls or (), openapi, locustfile, journeys or (), generate=writes)
-        if is_held_back:
+        if generate is None and openapi and self.allowed:
             why = "with --allow, no writes are generated from the OpenAPI file unless --generate-writes asks for them"
             gaps.append(Gap("journeys", why, is_optional=True))
-        return traffic, gaps
+        return replace(traffic, follows_links=follows, generates=writes), gaps
+
+    def copy(self, stop: StopRequest) -> AbstractContextManager[Sandbox]:
+        return private_copy(self.project, self.allowed, self.say, stop)
 
     @contextmanager
-    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[Runner]:
+    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[tuple[Runner, Discovery]]:
+        """A copy that has been started and looked at."""
         refuse_if_locked()
-        with signals_interrupt(), private_copy(self.project, self.allowed, self.say) as sandbox:
-            yield Runner(sandbox, traffic, directory, timeout_s)
+        for left_out in self.left_out:
+            self.say(left_out.why)
+        with signals_interrupt(), self.copy(StopRequest()) as sandbox:
+            runner = Runner(sandbox, directory, timeout_s)
+            discovery = Discovery(runner)
+            discovery.run(traffic)
+            yield runner, discovery

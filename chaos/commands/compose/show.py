@@ -11,18 +11,21 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from chaos.audit.model import Layout
+from chaos.audit.copies import Queue
+from chaos.audit.data.stores import kind_by_image
+from chaos.audit.load import entries
+from chaos.audit.model import Layout, Traffic
 from chaos.audit.playbooks import duration_s
-from chaos.audit.series import Experiment, series
-from chaos.commands.compose.options import Subject
+from chaos.audit.series import Experiment, selected, series
+from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console
 from loadgen.custom.urls import routes_of
 from reports.audit import render
-from reports.audit.result import KINDS, Audit, Finding
+from reports.audit.result import KINDS, Audit, Finding, ServiceInfo
 from reports.phrases import counted
 
-ESTIMATED = "This is read from image names and depends_on. The audit goes by the ports and connections that it sees."
+ESTIMATED = "This is read from the Compose file. The audit goes by the ports, connections and files that it sees."
 
 
 def _print(out: Console, text: str, style: str = "") -> None:
@@ -30,47 +33,94 @@ def _print(out: Console, text: str, style: str = "") -> None:
     out.print(Text(text, style), soft_wrap=True)
 
 
-def plan(subject: Subject, layout: Layout, only: Sequence[str], timeout_s: float, *, as_json: bool) -> None:
-    planned = {it: duration_s(it, layout, timeout_s) for it in series(layout) if not only or any(map(it.matches, only))}
+def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, *, as_json: bool) -> None:
+    experiments = selected(series(layout), only, layout)
+    planned = {experiment: duration_s(experiment, layout, limits.timeout_s) for experiment in experiments}
     project, total_s = subject.project, sum(planned.values())
-    mounts = [it for service in project.services.values() for it in service["volumes"]]
-    copied = sorted({it["source"] for it in mounts if it["type"] == "bind" and not it.get("read_only")})
+    copied = _copied(subject)
     routes = list(routes_of(list(layout.traffic.urls)))
     journeys = list(layout.traffic.journeys)
+    left_out = [one.why for one in subject.left_out]
     if as_json:
-        experiments = [{"name": it.name, "title": it.title, "seconds": seconds} for it, seconds in planned.items()]
         about = {"schema": 1, "project": project.name, "services": list(project.services), "copied": copied}
-        print(
-            json.dumps(about | {"routes": routes, "journeys": journeys, "experiments": experiments, "seconds": total_s})
-        )
+        about |= {"left_out": left_out, "routes": routes, "journeys": journeys}
+        listed = [{"name": one.name, "title": one.title, "seconds": seconds} for one, seconds in planned.items()]
+        print(json.dumps(about | {"experiments": listed, "seconds": total_s}))
         return
     print(f"A private copy of {project.name}: {', '.join(project.services)}")
+    for why in left_out:
+        print(f"  {why}")
     print(f"  volumes: new and empty; bind mounts to copy: {', '.join(copied) or 'none'}")
     print(f"  it can reach: {', '.join(['itself', *subject.allowed])}")
-    print(f"  load: {layout.traffic.locustfile or ', '.join(routes + journeys) or 'GET / on each published HTTP port'}")
-    for it, seconds in planned.items():
-        print(f"  {seconds:3.0f} s  {it.name:{max(len(it.name) for it in planned)}}  {it.title}")
-    length = f"{counted(len(planned), 'experiment')}, about {counted(math.ceil(total_s / 60), 'minute')}"
-    print(f"{length}, and one or two more for each finding.\n{ESTIMATED}")
+    print(f"  load: {_load(subject, layout.traffic)}")
+    width = max((len(experiment.name) for experiment in planned), default=0)
+    for experiment, seconds in planned.items():
+        print(f"  {seconds:3.0f} s  {experiment.name:{width}}  {experiment.title}")
+    minutes = counted(math.ceil(total_s / 60), "minute")
+    print(f"{counted(len(planned), 'experiment')}, about {minutes} on one copy, and one more for each finding.")
+    if limits.budget_s < total_s:
+        print("With --budget, they are played in this order for as long as it lasts.")
+    print(ESTIMATED)
+
+
+def _copied(subject: Subject) -> list[str]:
+    sources = set()
+    for service in subject.project.services.values():
+        for mount in service["volumes"]:
+            if mount["type"] == "bind" and not mount.get("read_only"):
+                sources.add(mount["source"])
+    return sorted(sources)
+
+
+def _load(subject: Subject, traffic: Traffic) -> str:
+    """The load, in words."""
+    if traffic.locustfile:
+        return traffic.locustfile
+    parts = [*routes_of(list(traffic.urls)), *traffic.journeys]
+    published = entries.published(subject.project)
+    places = {f"{name}:{inside}" for port, (name, inside) in traffic.ports.items() if port not in published}
+    if traffic.urls:
+        return ", ".join(parts) + (f", to {', '.join(sorted(places))}" if places else "")
+    places |= {f"localhost:{port}" for port, (name, _) in published.items() if not _is_store(subject, name)}
+    with_ports = {name for name, _ in published.values()}
+    for entry in entries.proxied(subject.project):
+        if entry.service not in with_ports:
+            places.add(f"{entry.service}:{entry.port}" if entry.port else entry.service)
+    places = places or {f"{name}:{port}" for name, port in entries.unpublished(subject.project)}
+    where = ", ".join(sorted(places)) or "any port that speaks HTTP"
+    return ", ".join([*parts, f"the routes that the audit finds at {where}"])
+
+
+def _is_store(subject: Subject, name: str) -> bool:
+    return bool(kind_by_image(subject.project.services[name].get("image", "")))
 
 
 def discovered(audit: Audit) -> None:
-    stores = [f"{it.name} ({it.store}{', a cache' * it.cache})" for it in audit.services if it.store]
+    stores = [_store(service) for service in audit.services if service.store]
     calls = [f"{caller} -> {name}" for caller, name in audit.dependencies]
     for title, parts in {"data stores": stores, "dependencies": calls, "routes": list(audit.routes)}.items():
         _print(console(), f"{title}: {', '.join(parts) or 'none'}")
-    for it in audit.gaps():
-        _print(console(), f"warning: {it.why}", "yellow")
+    for gap in audit.gaps():
+        _print(console(), f"warning: {gap.why}", "yellow")
 
 
-def progress(experiments: Sequence[Experiment], number: int, layout: Layout, timeout_s: float) -> None:
-    minutes = math.ceil(sum(duration_s(it, layout, timeout_s) for it in experiments[number:]) / 60)
-    _print(console(), f"[{number + 1} of {len(experiments)}, about {minutes} min left] {experiments[number].name}")
+def _store(service: ServiceInfo) -> str:
+    purpose = "a cache" if service.cache else service.purpose.partition(",")[0]
+    return f"{service.name} ({', '.join(filter(None, [service.store, purpose]))})"
 
 
-def finding(it: Finding, out: Console) -> None:
-    _print(out, f"{KINDS[it.kind]} [{it.id}]{' (accepted)' * it.accepted}", "bold" if it.accepted else "bold red")
-    _print(out, textwrap.indent(f"{it.what}\n{it.detail}".rstrip(), "  "))
+def progress(experiment: Experiment, queue: Queue, copies: int) -> None:
+    minutes = max(1, math.ceil(queue.left_s(copies) / 60))
+    _print(console(), f"[{queue.total - len(queue.left)} of {queue.total}, about {minutes} min left] {experiment.name}")
+
+
+def finding(found: Finding, out: Console) -> None:
+    heading = Text(f"{KINDS[found.kind]} [{found.id}]", "bold red")
+    if found.accepted:
+        heading = Text(f"{heading} (accepted)", "bold")
+    remedy = f"Usual remedy: {found.remedy}" if found.remedy else ""
+    body = "\n".join(filter(None, [found.what, found.evidence, remedy]))
+    out.print(heading, Text(textwrap.indent(body, "  ")), sep="\n", soft_wrap=True)  # at once: other copies print too
 
 
 def result(audit: Audit, out: Console) -> None:

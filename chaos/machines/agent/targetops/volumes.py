@@ -5,21 +5,26 @@ from __future__ import annotations
 import os
 import shutil
 import stat
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from chaos.machines.agent.hostops import make_disks, op
 from chaos.machines.agent.targetops.disks import while_mounted
 from chaos.machines.agent.targetops.inside import libc
 
+CODE = ("__pycache__", "node_modules", "site-packages", ".git")
+SQLITE = b"SQLite format 3\0"
 
-def entries(root: str) -> Iterator[tuple[str, os.stat_result]]:
+
+def entries(
+    root: str, enters: Callable[[str, os.stat_result], bool] = lambda *_: True
+) -> Iterator[tuple[str, os.stat_result]]:
     """``root`` and everything below it, parents first, without following links. Files may vanish meanwhile."""
     waiting = [root]
     while waiting:
         with suppress(FileNotFoundError):
             yield (path := waiting.pop()), (found := os.lstat(path))
-            if stat.S_ISDIR(found.st_mode):
+            if stat.S_ISDIR(found.st_mode) and enters(path, found):
                 waiting += [os.path.join(path, name) for name in os.listdir(path)]
 
 
@@ -39,12 +44,30 @@ def survey_tree(root: str, files_max: int) -> dict[str, object]:
 
 
 @op
-def written_since(source: str, wall_s: float) -> bool:
-    """Whether a file at or below ``source`` was written since a time. Python's bytecode is nobody's data."""
-    for path, found in entries(source):
-        if stat.S_ISREG(found.st_mode) and found.st_mtime >= wall_s and "/__pycache__/" not in path:
-            return True
-    return False
+def written_files(root: str, wall_s: float, files_max: int) -> list[tuple[str, int, bool]]:
+    """The files of one file system that were written since a time: path below ``root``, size, and whether each is a
+    SQLite database. Installed code is nobody's data."""
+    device = os.stat(root).st_dev
+
+    def may_have_data(path: str, found: os.stat_result) -> bool:
+        return found.st_dev == device and os.path.basename(path) not in CODE
+
+    files = []
+    for path, found in entries(root, may_have_data):
+        if stat.S_ISREG(found.st_mode) and found.st_mtime >= wall_s:
+            files.append((path.removeprefix(root), found.st_size, _begins_with(path, SQLITE)))
+        if len(files) == files_max:
+            break
+    return files
+
+
+def _begins_with(path: str, header: bytes) -> bool:
+    try:
+        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK)
+    except OSError:
+        return False  # it was removed or replaced just now
+    with os.fdopen(descriptor, "rb") as file:
+        return file.read(len(header)) == header
 
 
 @op

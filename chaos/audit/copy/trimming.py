@@ -1,0 +1,92 @@
+"""Leaves out of a project what cannot be copied safely: a service that is not needed, or else its settings. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from dataclasses import replace
+from typing import NamedTuple
+
+from chaos.audit.copy import policy
+from chaos.audit.copy.project import Project, Service, dependencies
+from chaos.audit.data.stores import image_name, kind_by_image
+from reports.phrases import shortened
+
+NEED_THE_SOCKET = re.compile(".*(traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle).*")
+"""The images that have nothing to do without the Docker socket, if they mount it."""
+
+
+class LeftOut(NamedTuple):
+    service: str
+    settings: list[str]
+    """Those that are unsafe."""
+    is_whole: bool
+
+    @property
+    def id(self) -> str:
+        return self.service if self.is_whole else f"settings:{self.service}"
+
+    @property
+    def why(self) -> str:
+        settings = shortened(self.settings)
+        if self.is_whole:
+            return f"{self.service} is left out, because a copy with {settings} would not be private"
+        return f"{self.service} runs without {settings}, with which a copy would not be private"
+
+
+def trimmed(project: Project) -> tuple[Project, list[LeftOut]]:
+    """The project as it is copied, and how it differs. Settings that a needed service cannot do without remain."""
+    unsafe = {name: policy.unsafe_settings(project, name) for name in project.services}
+    needed = _needed(project, [name for name in project.services if not unsafe[name]])
+    services = {}
+    left_out = []
+    for name, service in project.services.items():
+        if name in needed:
+            services[name] = policy.without(service, unsafe[name])
+        if unsafe[name]:
+            left_out.append(LeftOut(name, [setting.text for setting in unsafe[name]], is_whole=name not in needed))
+    return replace(project, document={**project.document, "services": services}), left_out
+
+
+def _needed(project: Project, safe: Collection[str]) -> set[str]:
+    """The safe services, those that are part of the application, and what these depend on."""
+    services = project.services
+    useful = {name for name, service in services.items() if name in safe or not _only_serves_docker(service)}
+    needed = {name for name in useful if name in safe or _is_part_of_the_application(project, name)}
+    if all(_is_store(services[name]) for name in needed):
+        # The application is among the others, as a dashboard for Docker is. Its port tells it from a helper.
+        others = services.keys() - needed
+        needed |= {name for name in others if services[name].get("ports")} or others & useful or others
+    waiting = list(needed)
+    while waiting:
+        more = dependencies(services[waiting.pop()]).keys() & useful - needed
+        needed |= more
+        waiting += more
+    return needed
+
+
+def _is_part_of_the_application(project: Project, name: str) -> bool:
+    service = project.services[name]
+    if _is_store(service):
+        return True
+    if any(_is_store(project.services.get(other, {})) for other in dependencies(service)):
+        return True
+    if _has_socket(service):
+        return False  # a tool for Docker, whatever port and volume it has
+    return bool(service.get("ports")) or service.get("network_mode") == "host" or _has_data(service)
+
+
+def _is_store(service: Service) -> bool:
+    return bool(kind_by_image(service.get("image", "")))
+
+
+def _has_data(service: Service) -> bool:
+    return any(mount["type"] == "volume" and mount["source"] for mount in service["volumes"])
+
+
+def _has_socket(service: Service) -> bool:
+    return any(mount["source"].endswith(policy.DOCKER_SOCKET) for mount in service["volumes"])
+
+
+def _only_serves_docker(service: Service) -> bool:
+    return _has_socket(service) and NEED_THE_SOCKET.fullmatch(image_name(service.get("image", ""))) is not None

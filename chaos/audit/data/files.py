@@ -1,0 +1,68 @@
+"""The files that a container has written, and the place that each lies in."""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime
+from typing import NamedTuple
+
+from chaos.audit.copy.sandbox import Sandbox, root_of
+from chaos.machines.agent.host import HostError
+from chaos.machines.docker.sharing import Inspected
+
+FILES_MAX = 10_000
+"""For each place. A few of each kind tell as much as all."""
+LAYER = ""
+"""The place of the files that lie in the container itself."""
+DISPOSABLE = re.compile(
+    r"\.(log(\.\d+)?|pid|lock|pyc|tmp)$|/(logs?|\.?caches?|static(files)?|tmp|temp|\.npm)/|^/(var/)?run/|celerybeat",
+    re.IGNORECASE,
+)
+"""The paths of logs, caches and what else an application makes again, or can do without."""
+CACHE = re.compile(r"cache|celerybeat|\.pki/", re.IGNORECASE)
+
+
+class File(NamedTuple):
+    path: str
+    """In the container."""
+    place: str
+    """The mount point, or :data:`LAYER`."""
+    size: int
+    is_sqlite: bool
+
+    @property
+    def is_data(self) -> bool:
+        """Whether somebody may miss it."""
+        if self.is_sqlite:  # also in /tmp, which is where a database goes when nobody has thought about it
+            return CACHE.search(self.path) is None
+        return DISPOSABLE.search(self.path) is None
+
+
+def written_files(
+    sandbox: Sandbox, container: Inspected, since_wall_s: float = 0.0, *, layer: bool = True
+) -> list[File]:
+    """What a running container has written since a time, or since it was created."""
+    since_wall_s = since_wall_s or datetime.fromisoformat(container["Created"]).timestamp()
+    mounts = {mount["Destination"]: mount for mount in container["Mounts"]}
+    places = [path for path, mount in mounts.items() if mount["RW"] and mount["Type"] != "tmpfs"]
+    # Docker mounts these as well.
+    elsewhere = {*mounts, "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
+    files = []
+    for place in [*places, LAYER] if layer else places:
+        root = root_of(container) + (place or "/")
+        try:
+            found = sandbox.host.call("written_files", root=root, wall_s=since_wall_s, files_max=FILES_MAX)
+        except HostError:
+            if sandbox.api.inspect_container(container["Id"])["State"]["Pid"] == container["State"]["Pid"]:
+                raise
+            return []  # it has ended meanwhile
+        for below, size, is_sqlite in found:
+            path = (place or "/") + below
+            if path == place or path not in elsewhere:
+                files.append(File(path, place, size, is_sqlite))
+    return files
+
+
+def declared_places(sandbox: Sandbox, service: str) -> set[str]:
+    """The mount points at which a new container of a service finds what the old one has left."""
+    return {mount["target"] for mount in sandbox.project.services[service]["volumes"] if mount["source"]}

@@ -1,0 +1,66 @@
+"""SQLite's own integrity check, on a copy of a database that a container may be using."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+import tarfile
+import tempfile
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+import docker.errors
+
+SUFFIXES = ("", "-wal", "-journal")
+"""SQLite recovers a database from the files beside it."""
+ATTEMPTS = 5
+
+
+class Unchecked(Exception):
+    """The check says nothing about the database. The text says why."""
+
+
+def damage_in(api: Any, container: str, path: str) -> str:
+    """What is wrong with a database; empty if it is intact. Raises :class:`Unchecked`."""
+    for _ in range(ATTEMPTS):
+        with tempfile.TemporaryDirectory(prefix="blackstart-") as directory:
+            copy = Path(directory, "database")
+            versions = _fetch(api, container, path, copy)
+            if not copy.exists():
+                return "it is gone"
+            damage = check(copy)
+            # A copy that was made during a write may be torn, but an intact one proves enough.
+            if not damage or versions == _fetch(api, container, path, Path(directory, "again")):
+                return damage
+    raise Unchecked("it is written to without a pause")
+
+
+def check(database: Path) -> str:
+    """Check a database that nobody else uses. Raises :class:`Unchecked` if this machine's SQLite cannot."""
+    if not database.stat().st_size:  # SQLite would take it for a new database
+        return "it is empty"
+    try:
+        with closing(sqlite3.connect(database)) as connection:
+            connection.execute("PRAGMA trusted_schema = OFF")
+            (result,) = connection.execute("PRAGMA integrity_check(1)").fetchone()
+    except sqlite3.OperationalError as error:  # such as a collation that only the application has
+        raise Unchecked(str(error)) from None
+    except sqlite3.DatabaseError as error:
+        return str(error)
+    return "" if result == "ok" else str(result).splitlines()[-1]
+
+
+def _fetch(api: Any, container: str, path: str, copy: Path) -> dict[str, Any]:
+    """Copy a database out of a container, running or not. Returns the size and time of each of its files."""
+    versions = {}
+    for suffix in SUFFIXES:
+        with suppress(docker.errors.NotFound), tempfile.TemporaryFile() as archive:
+            pieces, versions[suffix] = api.get_archive(container, path + suffix)
+            archive.writelines(pieces)
+            archive.seek(0)
+            with tarfile.open(fileobj=archive) as members, open(f"{copy}{suffix}", "wb") as target:
+                member = members.next()
+                if member is not None and member.isfile() and (content := members.extractfile(member)):
+                    shutil.copyfileobj(content, target)
+    return versions

@@ -1,0 +1,50 @@
+"""Whether a store is a cache, a queue or a store proper. Pure."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from loadgen.clients.base import Persistence, StoreClient, Usage
+from reports.phrases import counted, shortened
+
+CACHE_LABEL = "blackstart.cache"
+
+
+class Purpose(NamedTuple):
+    is_cache: bool
+    text: str = ""
+    """Such as ``a queue, because it receives BRPOP``; empty for a server that is only ever one thing."""
+
+
+def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Persistence, usage: Usage) -> Purpose:
+    """``label`` is the service's :data:`CACHE_LABEL`. In doubt a store is no cache, since a cache may lose data."""
+    if label.lower() == "true":
+        return _cache("its label says so")
+    if label:
+        return _store("its label says so")
+    if not client.is_often_a_cache:
+        return Purpose(client.is_in_memory)
+    # Jobs go first: a server that is set up as a cache loses them all the same.
+    if usage.queue_commands:
+        return Purpose(False, f"a queue, because it receives {shortened(usage.queue_commands)}")
+    if client.is_set_up_to_last(persistence) and not persistence.evicts:
+        return _store("it is set up to keep its data")
+    if persistence.evicts:
+        return _cache("it evicts any key")
+    if "cache" in name.lower() and not usage.structure_commands:
+        return _cache("it is called so, and gets only whole values")
+    if usage.has_sessions:
+        return _store("it holds sessions")
+    if usage.lasting_keys:
+        return _store(f"it has {counted(usage.lasting_keys, 'key')} without expiry")
+    if usage.expiring_keys:
+        return _cache("all its keys expire")
+    return _store("nothing shows that it is a cache")
+
+
+def _cache(why: str) -> Purpose:
+    return Purpose(True, f"a cache, because {why}")
+
+
+def _store(why: str) -> Purpose:
+    return Purpose(False, f"a store, because {why}")

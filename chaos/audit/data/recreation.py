@@ -1,0 +1,170 @@
+"""The experiment ``recreate``: new containers on the declared volumes, as after ``compose down`` and ``up``.
+
+It is no game day, because a game day's nodes must stay the same containers.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from blackstart.errors import Deviation
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.data.files import File, declared_places, written_files
+from chaos.audit.data.store_discovery import connect, has_mark, write_mark
+from chaos.audit.load.journeys import Trials
+from chaos.audit.load.requesting import await_load, errors_at, orders_for
+from chaos.audit.model import Layout, Store
+from chaos.audit.routes import Observation
+from chaos.audit.startup import PATIENCE_S, DoesNotStart, Startup
+from loadgen.journey.site import Failed
+from reports.phrases import counted, shortened
+
+WRITES = 3
+POLL_S = 0.5
+READING_S = 15.0
+"""How long a journey may fail to read after the services are ready."""
+
+
+class Recreation:
+    """One play. ``waves`` are the services in the order in which they were started."""
+
+    def __init__(self, sandbox: Sandbox, layout: Layout, waves: Sequence[Sequence[str]]) -> None:
+        self._sandbox = sandbox
+        self._layout = layout
+        self._waves = waves
+        self._seen = Observation()
+        self._mark = secrets.token_hex(8)
+        self._trials = Trials(sandbox, partial(orders_for, sandbox, layout.traffic))
+        self._stores: dict[str, Store] = {}
+        """Those that a client can write to, and that should keep it."""
+        for name, service in layout.services.items():
+            if service.store is not None and service.store.settings is not None and not service.store.cache:
+                self._stores[name] = service.store
+
+    def play(self) -> Observation:
+        try:
+            self._play()
+        except DoesNotStart as error:
+            self._seen.down[error.service] = error.trouble
+        except Deviation as error:
+            self._seen.trouble = error.message
+        for name in self._sandbox.containers():
+            self._seen.logs[name] = self._sandbox.output(name)
+        return self._seen
+
+    def _play(self) -> None:
+        writes, changed = self._write()
+        began_s = time.monotonic()
+        self._sandbox.down(self._waves[::-1])
+        try:
+            Startup(self._sandbox, self._layout).run()
+            errors = await_load(self._sandbox, self._layout.traffic)
+        finally:
+            self._seen.healthy_s = self._seen.ended_s = time.monotonic() - began_s
+        self._judge_stores()
+        self._judge_files()
+        if writes:
+            self._judge_journeys(writes, changed)
+        else:
+            self._doubt_files(changed)
+        if errors and not self._seen.vanished:
+            self._seen.doubts["recovery:recreate"] = f"requests fail afterwards ({next(iter(errors.values()))})"
+
+    def _write(self) -> tuple[int, dict[str, list[File]]]:
+        """Write to the stores and with the load. Returns the number of the journeys' writes, and by service the data
+        files outside the declared volumes that this has changed."""
+        self._trials.proven(self._layout.traffic, [])
+        since_wall_s = time.time()
+        for _ in range(WRITES):
+            self._trials.write()
+        errors_at(self._sandbox, self._layout.traffic, self._layout.traffic.urls)
+        try:
+            writes = self._trials.await_writes()
+            for name, store in self._stores.items():
+                write_mark(connect(self._sandbox, name, store), self._mark)
+        except Exception as error:  # each driver has its own
+            raise Deviation(self._sandbox.project.redact(f"nothing could be written: {error}")) from None
+        changed = {}
+        for name, (container, *_) in self._sandbox.running().items():
+            if self._layout.store_of(name) is not None:
+                continue
+            declared = declared_places(self._sandbox, name)
+            files = written_files(self._sandbox, container, since_wall_s)
+            if outside := [file for file in files if file.is_data and file.place not in declared]:
+                changed[name] = outside
+        return writes, changed
+
+    def _judge_stores(self) -> None:
+        for name, store in self._stores.items():
+            if not store.data and not self._sandbox.kind_by_image(name):
+                continue  # a pooler has what its database has
+            if self._has_mark(name, store):
+                self._seen.kept.append(name)
+            else:
+                self._seen.vanished[name] = f"a value that was written to it is gone{self._where(name)}"
+
+    def _has_mark(self, name: str, store: Store) -> bool:
+        deadline = time.monotonic() + PATIENCE_S
+        while True:
+            try:
+                return has_mark(connect(self._sandbox, name, store), self._mark)
+            except Exception as error:  # each driver has its own; the store may still be loading its data
+                if time.monotonic() > deadline:
+                    raise Deviation(self._sandbox.project.redact(f"{name} could not be read: {error}")) from None
+            self._sandbox.sleep(POLL_S)
+
+    def _where(self, name: str) -> str:
+        paths = self._layout.undeclared.get(name)
+        return f", because {shortened(paths)} is in no declared volume" if paths else ""
+
+    def _judge_files(self) -> None:
+        """What lay in the old container, or in a volume without a name, has gone with it."""
+        for name, paths in self._layout.undeclared.items():
+            if name in self._stores:
+                continue  # a mark has shown more
+            what = "its data directory" if self._layout.store_of(name) else "its SQLite database"
+            self._seen.vanished[name] = f"{what} {shortened(paths)} is in no declared volume"
+
+    def _judge_journeys(self, writes: int, changed: dict[str, list[File]]) -> None:
+        try:
+            lost = self._lost_writes()
+        except Failed as error:
+            if not self._seen.vanished:  # which would explain it: the journey's user has gone too
+                self._seen.doubts["recreate"] = self._sandbox.project.redact(
+                    f"the journey cannot read afterwards: {error}"
+                )
+            return
+        if not lost:
+            self._seen.kept.append("the journeys")
+            return
+        what = f"{lost} of {counted(writes, 'write')} of the journeys cannot be found"
+        for name, files in changed.items():
+            paths = shortened([file.path for file in files])
+            self._seen.vanished.setdefault(name, f"it writes {paths} outside the declared volumes")
+        for name in self._seen.vanished:
+            self._seen.vanished[name] += f", and {what}"
+        if not self._seen.vanished:
+            self._seen.vanished["all"] = what
+
+    def _lost_writes(self) -> int:
+        """A proxy says "not found" while its application starts, so a miss counts only after some time."""
+        deadline = time.monotonic() + READING_S
+        while time.monotonic() < deadline:
+            with suppress(Failed):
+                if not self._trials.lost():
+                    return 0
+                if self._seen.vanished:
+                    break
+            self._sandbox.sleep(POLL_S)
+        return self._trials.lost()
+
+    def _doubt_files(self, changed: dict[str, list[File]]) -> None:
+        for name, files in changed.items():
+            if name not in self._seen.vanished:
+                paths = shortened([file.path for file in files])
+                why = f"{name} writes {paths} outside the declared volumes; a journey would show whether that is data"
+                self._seen.doubts[f"ephemeral:{name}"] = why

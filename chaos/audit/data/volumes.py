@@ -1,0 +1,161 @@
+"""Finds out where the services of a running copy keep files, and which of these the experiments can judge."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from pathlib import Path, PurePosixPath
+
+from chaos.audit import gaps
+from chaos.audit.copy.project import replicas
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.data.files import File, declared_places, written_files
+from chaos.audit.data.integrity import Unchecked, damage_in
+from chaos.audit.gaps import Gap
+from chaos.audit.model import Layout, Store, Volume
+from chaos.machines.docker.sharing import Inspected
+
+DATABASES_MAX = 20
+"""For each volume."""
+
+
+def changed_data(sandbox: Sandbox, since_wall_s: float) -> set[tuple[str, str]]:
+    """The data files in volumes that have changed since a time, each as its service and its path."""
+    changed = set()
+    for name, (container, *_) in sandbox.running().items():
+        files = written_files(sandbox, container, since_wall_s, layer=False)
+        changed |= {(name, file.path) for file in files if file.is_data}
+    return changed
+
+
+class VolumeSurvey:
+    """Adds volumes and undeclared data to a layout. ``by_load`` and ``by_journeys`` are from :func:`changed_data`."""
+
+    def __init__(
+        self,
+        sandbox: Sandbox,
+        layout: Layout,
+        by_load: Collection[tuple[str, str]],
+        by_journeys: Collection[tuple[str, str]],
+    ) -> None:
+        self.gaps: list[Gap] = []
+        self._sandbox = sandbox
+        self._layout = layout
+        self._by_load = by_load
+        self._by_journeys = by_journeys
+        self._claimed: set[tuple[str, str]] = set()
+        """The mounts of shared volumes whose experiments strike another service."""
+
+    def run(self) -> None:
+        running = self._sandbox.running()
+        undeclared = {}
+        # Of the services that share a volume, its experiments are named after a store, or else after one with a port.
+        for name, service in sorted(
+            self._layout.services.items(), key=lambda item: (not item[1].store, not item[1].port)
+        ):
+            if name not in running or (service.store is not None and service.store.cache):
+                continue
+            container = running[name][0]
+            files = written_files(self._sandbox, container)
+            self._layout.services[name] = replace(service, volumes=tuple(self._volumes(name, container, files)))
+            if paths := self._undeclared(name, container, files):
+                undeclared[name] = paths
+        self._layout.undeclared = undeclared
+
+    def _volumes(self, name: str, container: Inspected, files: Sequence[File]) -> list[Volume]:
+        """The volumes that the service has written to, those with data first."""
+        store = self._layout.store_of(name)
+        volumes = []
+        for mount in sorted(container["Mounts"], key=lambda mount: mount["Destination"]):
+            path = mount["Destination"]
+            if not mount["RW"] or (name, path) in self._claimed or (store is not None and path == store.data):
+                continue
+            inside = [file for file in files if file.place == path]
+            if not inside:
+                self._note_unwritten(name, path)
+            elif volume := self._volume(name, container, path, inside):
+                volumes.append(volume)
+        return sorted(volumes, key=lambda volume: (not volume.databases, not volume.has_data))
+
+    def _note_unwritten(self, name: str, path: str) -> None:
+        """A named volume is there for data, which the load has not made."""
+        for mount in self._sandbox.project.services[name]["volumes"]:
+            if mount["target"] == path and self._layout.store_of(name) is None and _awaits_data(mount):
+                self._claim(name, path)
+                self.gaps.append(gaps.of_unwritten_volume(name, path, has_journeys=bool(self._layout.traffic.journeys)))
+
+    def _claim(self, name: str, path: str) -> list[str]:
+        """Take a volume for one service. Returns the other services that keep it mounted."""
+        uses = self._sandbox.storage.sharers(name, path)
+        self._claimed.update((use.service, use.path) for use in uses)
+        return sorted({use.service for use in uses} & self._layout.services.keys())
+
+    def _volume(self, name: str, container: Inspected, path: str, files: Sequence[File]) -> Volume | None:
+        """None if its power cannot be cut by way of this service."""
+        data = [file for file in files if file.is_data]
+        if replicas(self._sandbox.project.services[name]) > 1 and path in self._sandbox.storage.disks_of(name):
+            return None  # it has a disk because a single container writes to it as well
+        has_mount_below = any(mount["Destination"].startswith(f"{path}/") for mount in container["Mounts"])
+        if has_mount_below or path not in self._sandbox.storage.disks_of(name):
+            if data:
+                self.gaps.append(gaps.of_volume_without_disk(name, path))
+            return None
+        databases = [file.path for file in data if file.is_sqlite][:DATABASES_MAX]
+        intact = [database for database in databases if self._can_be_checked(name, container, database)]
+        sharers = self._claim(name, path)
+        if data and self._layout.store_of(name) is None:  # a store has a gap of its own
+            self._note_uncounted(name, path, data)
+        if not data:
+            self.gaps.append(gaps.of_disposable_volume(name, path))
+        return Volume(path, tuple(sharers), tuple(intact), has_data=bool(data))
+
+    def _note_uncounted(self, name: str, path: str, data: Sequence[File]) -> None:
+        """Only a journey can say what a power cut has lost of an application's own files."""
+        keys = {(name, file.path) for file in data}
+        if not keys.isdisjoint(self._by_journeys):
+            return
+        is_alive = any(file.is_sqlite for file in data) or not keys.isdisjoint(self._by_load)
+        self.gaps.append(gaps.of_volume(name, path, is_optional=bool(self._layout.traffic.journeys) and not is_alive))
+
+    def _can_be_checked(self, name: str, container: Inspected, database: str) -> bool:
+        try:
+            why = damage_in(self._sandbox.api, container["Id"], database)
+        except Unchecked as error:
+            why = str(error)
+        if why:
+            self.gaps.append(gaps.of_database(name, database, why))
+        return not why
+
+    def _undeclared(self, name: str, container: Inspected, files: Sequence[File]) -> list[str]:
+        declared = declared_places(self._sandbox, name)
+        store = self._layout.store_of(name)
+        if store is None:
+            return [file.path for file in files if file.is_sqlite and file.is_data and file.place not in declared]
+        if not store.data and not self._sandbox.kind_by_image(name):
+            return []  # a pooler
+        directory = _directory_of(store, files)
+        above = filter(PurePosixPath(directory).is_relative_to, (mount["Destination"] for mount in container["Mounts"]))
+        if not directory or max(above, key=len, default="") in declared:
+            return []
+        return [directory]
+
+
+def _awaits_data(mount: dict[str, str]) -> bool:
+    """Whether a mount is a named volume, or a directory of the host that has nothing in it yet."""
+    if mount["type"] != "bind":
+        return bool(mount["source"])
+    source = Path(mount["source"])
+    return not source.exists() or (source.is_dir() and os.access(source, os.R_OK) and not any(source.iterdir()))
+
+
+def _directory_of(store: Store, files: Sequence[File]) -> str:
+    """Where a store keeps its data: where it says, or else where it has written most. Empty if it is not known."""
+    if store.persistence.directory:
+        return store.persistence.directory
+    sizes: Counter[str] = Counter()
+    for file in files:
+        if file.is_data:
+            sizes[file.place or str(PurePosixPath(file.path).parent)] += file.size
+    return max(sizes, key=sizes.__getitem__, default="")

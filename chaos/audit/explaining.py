@@ -1,0 +1,132 @@
+"""What helps with a finding: the lines of the logs that explain it, and the usual remedy. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from chaos.audit.data.purposes import CACHE_LABEL
+from chaos.audit.model import Layout
+from chaos.audit.series import Experiment
+
+LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240
+TELLING = re.compile(
+    r"error|exception|fatal|panic|emerg|crit|refused|fail|timed? ?out|corrupt|malformed|no space|cannot|can't|unable"
+    r"|lost|not properly shut down|recovery|will be initialized|initializing database|keys loaded",
+    re.IGNORECASE,
+)
+NOISE = re.compile(r"^\s|^Traceback|^During handling|^The above exception|^\(Background on|\" [1-3]\d\d\b|overcommit")
+"""The frames of a traceback, which its last line sums up; requests that have succeeded; and a store's advice at every
+start."""
+COLOUR = re.compile(r"\x1b\[[\d;]*m")
+
+
+def log_excerpt(logs: Mapping[str, str], services: Iterable[str], *, or_else_the_end: bool = False) -> str:
+    """The telling lines of some services, in their order. ``or_else_the_end`` is for a first service without any."""
+    excerpt: list[str] = []
+    for number, service in enumerate(dict.fromkeys(services)):
+        lines = [line for line in COLOUR.sub("", logs.get(service, "")).splitlines() if line.strip()]
+        shown = [line for line in lines if TELLING.search(line) and not NOISE.search(line)]
+        if or_else_the_end and not number:
+            shown = [*shown, *lines[-1:]] if shown else lines
+        excerpt += [f"{service} | {line[:LINE_CHARACTERS]}" for line in _last_distinct(shown)]
+    return "\n".join(excerpt[:LINES_MAX])
+
+
+def _last_distinct(lines: list[str]) -> list[str]:
+    """Lines that differ only in numbers, such as times and process ids, count as one."""
+    by_shape: dict[str, str] = {}
+    for line in lines:
+        shape = re.sub(r"[\da-f]{8,}|\d+", "0", line)
+        by_shape.pop(shape, None)
+        by_shape[shape] = line
+    return list(by_shape.values())[-LINES_A_SERVICE:]
+
+
+class Case(NamedTuple):
+    """A finding, as far as its remedy depends on it. ``service`` is the one that its id names."""
+
+    kind: str
+    service: str
+    what: str
+    log: str
+    experiment: Experiment
+    has_restart_policy: bool
+
+
+def services_to_quote(case: Case, layout: Layout) -> list[str]:
+    """The services whose logs may explain a finding, the most likely first."""
+    callers = sorted(caller for caller, name in layout.links if name == case.service)
+    if case.kind in ("down", "corrupt", "ephemeral"):
+        return [case.service]
+    if case.kind == "loss":
+        return [case.service, *callers]
+    if case.kind in ("hang", "cache"):
+        return callers
+    return [*callers, *(name for name, service in layout.services.items() if service.store is None)]
+
+
+def remedy_for(case: Case, layout: Layout) -> str:
+    """The usual remedy; empty if there is none."""
+    if case.kind == "down":
+        return _for_down(case)
+    if case.kind in ("loss", "ephemeral"):
+        remedy = _for_loss(case, layout) if case.kind == "loss" else _for_ephemeral(case, layout)
+        store = layout.store_of(case.service)
+        if store is not None and store.purpose and not store.is_queue:
+            remedy += f" If {case.service} is only a cache, label it {CACHE_LABEL}=true."
+        return remedy.strip()
+    return REMEDIES[case.kind].format(service="a dependency" if case.service == "all" else case.service)
+
+
+REMEDIES = {
+    "corrupt": "Keep SQLite's journal on (journal_mode=WAL or DELETE), and do not set synchronous=OFF.",
+    "duplicate": "Let no proxy or client repeat a write by itself, or give each write an idempotency key.",
+    "recovery": "Replace connections to {service} that have failed, and look its address up again for new ones.",
+    "overload": "Bound the queue of waiting requests, and drop those whose clients have given up.",
+    "late": "",
+    "hang": "Give calls to {service} a timeout, both for connecting and for the answer.",
+    "cache": "Treat an error of {service} like a miss.",
+}
+BY_SYMPTOM = {
+    r"takes no jobs|does not poll": "Let the worker connect again after an error, or exit so that it is restarted.",
+    r"host not found in upstream": "Let the proxy look names up while it runs: in nginx, a resolver and a variable.",
+    r"(?i)already running|running already|\.(pid|lock)\b.*exists": "Hold a lock that the kernel frees, as with flock, "
+    "or keep the file on a tmpfs.",
+}
+"""For a service that stays down, by a pattern for the finding or its log."""
+
+
+def _for_down(case: Case) -> str:
+    for pattern, remedy in BY_SYMPTOM.items():
+        if re.search(pattern, f"{case.what}\n{case.log}"):
+            return remedy
+    if "has exited" in case.what and not case.has_restart_policy:
+        return f"Give {case.service} 'restart: unless-stopped', or let it wait for what it needs."
+    if case.experiment.service == case.service and case.experiment.fault in ("power-off", "disk-full"):
+        return "Write a file under another name, sync it, and then rename it."
+    return ""
+
+
+def _for_loss(case: Case, layout: Layout) -> str:
+    store = layout.store_of(case.service)
+    if store is not None and store.persistence.unsafe:
+        return ""  # the finding has the settings, and what the safe ones change
+    if any(worker == case.service for worker, _ in layout.consumers):
+        return "Acknowledge a job only after it is done, and let the queue hand out again what is not acknowledged."
+    if store is not None:
+        return "Let the application wait until a write is in the store's journal on disk before it answers."
+    if case.experiment.fault == "power-off":
+        return "Sync a write to disk before acknowledging it: fsync for files, synchronous=FULL in SQLite."
+    return "Store a write before acknowledging it, and report an error if that fails."
+
+
+def _for_ephemeral(case: Case, layout: Layout) -> str:
+    store = layout.store_of(case.service)
+    paths = layout.undeclared.get(case.service)
+    if store is not None and paths:
+        return f"Mount a named volume at {paths[0]}."
+    if store is not None:
+        return "Its directory is on a volume. If the store names its data after the host, give it a fixed hostname."
+    return "Keep the data on a named volume."

@@ -1,0 +1,54 @@
+"""Measures what a request costs, and which links between services it uses."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from statistics import median
+from typing import NamedTuple
+
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.model import Link
+
+IDLE_S = 2.0
+TIMES = 5
+TIME_MAX_S = 3.0
+"""For the requests of one measurement; there are at least two."""
+
+
+class Use(NamedTuple):
+    links: set[Link]
+    took_s: float
+    """The median time of one request."""
+
+
+class Reach:
+    """Counts packets while nothing else loads the copy."""
+
+    def __init__(self, sandbox: Sandbox) -> None:
+        self._sandbox = sandbox
+        self.idle: dict[Link, float] = {}
+        """Packets a second."""
+
+    def measure_idle(self) -> None:
+        before = self._sandbox.requests()
+        self._sandbox.sleep(IDLE_S)
+        self.idle = {link: packets / IDLE_S for link, packets in (self._sandbox.requests() - before).items()}
+
+    def of(self, request: Callable[[], object], times: int = TIMES, afterwards_s: float = 0.0) -> Use:
+        """A link is used if most requests add a packet to it. ``afterwards_s`` is for work in the background."""
+        began_s = time.monotonic()
+        before = self._sandbox.requests()
+        took_s: list[float] = []
+        while len(took_s) < 2 or (len(took_s) < times and sum(took_s) < TIME_MAX_S):
+            sent_s = time.monotonic()
+            request()
+            took_s.append(time.monotonic() - sent_s)
+        self._sandbox.sleep(afterwards_s)
+        counted = self._sandbox.requests() - before
+        elapsed_s = time.monotonic() - began_s
+        links = set()
+        for link, packets in counted.items():
+            if packets - self.idle.get(link, 0.0) * elapsed_s > 0.7 * len(took_s):
+                links.add(link)
+        return Use(links, median(took_s))

@@ -1,0 +1,48 @@
+"""Requests to a private copy from this process."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from functools import partial
+
+from blackstart import Node
+from chaos.audit.copy.sandbox import Sandbox, address_of
+from chaos.audit.model import Traffic, role_of
+from chaos.audit.startup import PATIENCE_S
+from chaos.machines.docker import engine
+from loadgen.custom import urls
+from loadgen.custom.recorder import Orders
+
+POLL_S = 0.5
+
+
+def orders_for(sandbox: Sandbox, traffic: Traffic) -> Orders:
+    """They hold until a container starts again, and may get another address."""
+    nodes = [Node(name, address_of(first), "", role_of(name)) for name, (first, *_) in sandbox.running().items()]
+    return Orders(run="", nodes=nodes, ports=traffic.destinations(), aliases=list(traffic.aliases), host=traffic.host)
+
+
+def errors_at(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
+    """Request each URL once, and return the errors of those that do not work."""
+    results = engine.at_once(partial(urls.get, orders=orders_for(sandbox, traffic)), wanted)
+    return {url: error for url, error in zip(wanted, results, strict=True) if error}
+
+
+def await_urls(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
+    """Wait until the URLs work; return the errors of those that do not."""
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        errors = errors_at(sandbox, traffic, wanted)
+        # A client error is the application's own answer, which waiting does not change.
+        if all(error.startswith("HTTP 4") for error in errors.values()) or time.monotonic() > deadline:
+            return errors
+        sandbox.say("waiting for the routes to answer")
+        sandbox.sleep(POLL_S)
+
+
+def await_load(sandbox: Sandbox, traffic: Traffic) -> dict[str, str]:
+    """Like :func:`await_urls`, for a load that has worked before. Of a journey, only the host is awaited."""
+    if traffic.host and not traffic.urls:
+        await_urls(sandbox, traffic, [f"{traffic.host}/"])
+    return await_urls(sandbox, traffic, traffic.urls)

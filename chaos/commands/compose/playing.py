@@ -1,0 +1,108 @@
+"""An audit from the start of its first copy to its report."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from blackstart.claims import Stop
+from blackstart.errors import Deviation, Interrupted
+from chaos.audit.auditor import Auditor
+from chaos.audit.copies import Copies, available_bytes, copies_for, queue_of
+from chaos.audit.describing import describe
+from chaos.audit.discovery import BaselineFails, Discovery
+from chaos.audit.model import Traffic
+from chaos.audit.runner import Runner
+from chaos.audit.series import Experiment, refuse_unmatched, selected, series
+from chaos.audit.turns import Turns
+from chaos.commands.compose import show
+from chaos.commands.compose.options import Limits, Subject
+from chaos.commands.terminal import console
+from reports.audit import render
+from reports.audit.result import Audit, Untested
+from reports.phrases import counted, shortened
+
+NAMED_MAX = 30
+
+
+def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result: Audit, limits: Limits) -> None:
+    """Play the series. However that ends, the report has what was found until then."""
+    began, directory = time.monotonic(), Path(result.directory)
+    stop: Stop | None = Stop("aborted", "Blackstart itself failed")
+    try:
+        with subject.running(traffic, directory, limits.timeout_s) as (runner, discovery):
+            describe(result, runner.layout, subject.project)
+            result.untested += [gap.as_untested(only) for gap in discovery.gaps]
+            show.discovered(result)
+            experiments = _experiments(runner, only, result)
+            copies = limits.copies or _fitting_copies(subject, runner, discovery, len(experiments))
+            _play(subject, runner, experiments, result, limits._replace(copies=copies), began + limits.budget_s)
+        stop = None
+    except (KeyboardInterrupt, Interrupted, Deviation) as error:
+        stop = _stop_for(error, result)
+        if not result.services:
+            raise
+        result.untested.append(Untested("untested:rest", f"the audit ended early: {stop.reason}", blocks=True))
+    finally:
+        result.seconds = round(time.monotonic() - began, 1)
+        result.conclude(stop)
+        if any(directory.iterdir()) or result.log:
+            render.publish(result, directory)
+        else:
+            directory.rmdir()
+
+
+def _stop_for(error: BaseException, result: Audit) -> Stop:
+    """Why the audit has ended early. What a copy that does not work has printed goes into the result."""
+    if not isinstance(error, Deviation):
+        return Stop("interrupted", str(error) or "a person stopped it")
+    result.log = error.hint or ""
+    if isinstance(error, BaselineFails) and error.run:
+        result.run = error.run
+        error.hint = f"{result.log}\nThe whole logs are in {result.directory}/{error.run}/nodes.".lstrip()
+    return Stop("aborted", error.message)
+
+
+def _experiments(runner: Runner, only: Sequence[str], result: Audit) -> list[Experiment]:
+    everything = series(runner.layout)
+    refuse_unmatched(everything, only)
+    experiments = selected(everything, only, runner.layout)
+    if left_out := len(everything) - len(experiments):
+        result.untested.append(Untested("untested:only", f"--only leaves out {left_out} of the experiments"))
+    return experiments
+
+
+def _fitting_copies(subject: Subject, runner: Runner, discovery: Discovery, experiments: int) -> int:
+    if subject.allowed:
+        return 1  # copies could meet in what they may reach
+    free_cores = len(os.sched_getaffinity(0))
+    return copies_for(
+        experiments, discovery.baseline.cores, runner.sandbox.memory_bytes(), free_cores, available_bytes()
+    )
+
+
+def _play(
+    subject: Subject, runner: Runner, experiments: Sequence[Experiment], result: Audit, limits: Limits, deadline: float
+) -> None:
+    queue, count = queue_of(experiments, runner, deadline), limits.copies or 1
+
+    def new_auditor(runner: Runner, turns: Turns) -> Auditor:
+        return Auditor(runner, result, limits.recovery_s, lambda finding: show.finding(finding, console()), turns)
+
+    copies = Copies(
+        runner, queue, subject.copy, new_auditor, lambda experiment: show.progress(experiment, queue, count)
+    )
+    if count > 1:
+        subject.say(f"playing on {count} copies side by side")
+    try:
+        copies.play(count)
+    finally:
+        result.copies = copies.used
+        # Whichever copy was quicker, the tables have the order of the series.
+        places = {experiment.name: number for number, experiment in enumerate(experiments)}
+        result.experiments.sort(key=lambda outcome: places.get(outcome.name.removesuffix(":safe"), 0))
+    if left := [experiment.name for experiment in queue.left]:
+        why = f"--budget leaves out {counted(len(left), 'experiment')}: {shortened(left, NAMED_MAX)}"
+        result.untested.append(Untested("untested:budget", why))

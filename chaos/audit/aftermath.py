@@ -3,17 +3,21 @@ will start again."""
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
 
 from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.data.workers import Workers
-from chaos.audit.model import Layout
+from chaos.audit.data.workers import LOOK_S, LOOKS_MAX, Workers
+from chaos.audit.model import Layout, Link
 from chaos.audit.routes import Observation
 
 POLL_S = 1.0
+STEADY_S = 3.5
+"""A worker has recovered if it is still at work so long after it was first seen. Some greet their peers through the
+queue when they have reconnected, and then never ask for a job."""
 
 
 class Aftermath:
@@ -26,7 +30,9 @@ class Aftermath:
         self._give_up = give_up
         self._workers = Workers(sandbox, layout)
         self._idle = layout.consumers | layout.pollers
-        self._is_final = False
+        self._working_since_s: dict[Link, float] = {}
+        self._last_seen_s: dict[Link, float] = {}
+        self._is_final = self._is_abandoned = False
         self._began_s = self._watched_s = 0.0
         self._game_over = threading.Event()
         self._done: Future[None] | None = None
@@ -48,7 +54,7 @@ class Aftermath:
     def _watch(self) -> None:
         began = time.monotonic()
         exited: set[str] = set()
-        while time.monotonic() < began + self._recovery_s and (self._idle or not self._game_over.is_set()):
+        while self._goes_on(time.monotonic() - began):
             # Twice, so that Docker has had the time to apply a restart policy.
             exited, before = self._exited(), exited
             if exited & before:
@@ -56,10 +62,29 @@ class Aftermath:
                 self._give_up()
                 return
             if self._idle:
-                self._idle -= self._workers.working(self._idle)
+                working = self._workers.working(self._idle)
                 self._watched_s = self._began_s + time.monotonic() - began
+                self._note(working)
             else:
                 self._game_over.wait(POLL_S)
+
+    def _goes_on(self, waited_s: float) -> bool:
+        if self._is_abandoned:
+            return False
+        if not self._idle:
+            return waited_s < self._recovery_s and not self._game_over.is_set()
+        # A worker that has come back just in time gets the time to show that it stays.
+        is_back = all(link in self._last_seen_s for link in self._idle)
+        return waited_s < self._recovery_s + (LOOKS_MAX * LOOK_S if is_back else 0.0)
+
+    def _note(self, working: set[Link]) -> None:
+        now_s = self._watched_s
+        for link in working:
+            if now_s > self._last_seen_s.get(link, -math.inf) + LOOKS_MAX * LOOK_S + POLL_S:
+                self._working_since_s[link] = now_s
+            self._last_seen_s[link] = now_s
+            if now_s >= self._working_since_s[link] + STEADY_S:
+                self._idle.remove(link)
 
     def _exited(self) -> set[str]:
         containers = each_container(self._sandbox.containers())
@@ -71,7 +96,7 @@ class Aftermath:
 
     def abandon(self) -> None:
         """End the watch without a result."""
-        self._recovery_s = 0.0
+        self._is_abandoned = True
         self._game_over.set()
         if self._done is not None:
             self._done.exception()
@@ -85,7 +110,7 @@ class Aftermath:
         seen.is_final = self._is_final
         seen.watched_s = self._watched_s
         if not self._idle:
-            seen.healthy_s = max(seen.healthy_s, self._watched_s)
+            seen.healthy_s = max([seen.healthy_s, *self._working_since_s.values()])
         if self._is_final:
             return  # the workers have not had their time
         for worker, queue in sorted(self._idle):

@@ -213,6 +213,9 @@ class Analysis:
                 self._suspect_lasting(suspect, f"{name} is still down", [name], f": {self.seen.down[name]}")
             return
         last_requests = {name: route.tail for name, route in self._routes.items()}
+        if self.experiment.writes:
+            # Some errors come with so many writes. Whether all requests recover is the question of the plain fault.
+            last_requests = {name: tail for name, tail in last_requests.items() if len(errors_of(tail)) == len(tail)}
         if failing := self._failing(last_requests, "at the end"):
             symptom = f"requests for {shortened(list(failing))} still fail"
             self._suspect_lasting(f"recovery:{cause}", symptom, list(failing), f" ({mode(failing.values())})")

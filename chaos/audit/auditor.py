@@ -165,6 +165,8 @@ class Auditor:
         self.repair(experiment)
         with self._turns.take(alone=self._alone):
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, after_s))
+        if analysis.suspects:
+            self._runner.add_log_files(analysis.seen)
         self._damaged = not analysis.trouble and analysis.spoils_the_copy
         self._unverified |= experiment.writes
         return analysis

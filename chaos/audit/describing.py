@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from chaos.audit.copy.project import Project
 from chaos.audit.expectation import declared_links
-from chaos.audit.gaps import advice_for
+from chaos.audit.gaps import advice_for, possible_links
 from chaos.audit.model import Layout, Link
 from chaos.audit.series import tiers
 from reports.audit.result import Audit, Dependency, ServiceInfo
@@ -17,7 +17,7 @@ def describe(result: Audit, layout: Layout, project: Project) -> None:
     result.dependencies = sorted(layout.links)
     result.journeys = list(layout.traffic.journeys)
     result.services = list(_services(layout, project))
-    declared = [link for link in declared_links(project) if set(link) <= layout.services.keys()]
+    declared = possible_links(layout, declared_links(project))
     result.links = [_dependency(link, layout) for link in sorted({*layout.links, *declared})]
 
 

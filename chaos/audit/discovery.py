@@ -13,10 +13,10 @@ from chaos.audit import gaps, sockets
 from chaos.audit.copy.sandbox import each_container
 from chaos.audit.data import stores
 from chaos.audit.data.store_discovery import StoreDiscovery, with_purpose
-from chaos.audit.data.volumes import VolumeSurvey, changed_data
+from chaos.audit.data.volumes import Changed, VolumeSurvey, changed_data
 from chaos.audit.data.workers import Workers
 from chaos.audit.expectation import declared_links
-from chaos.audit.explaining import log_excerpt
+from chaos.audit.explaining import log_excerpt, usual_shapes
 from chaos.audit.gaps import Gap
 from chaos.audit.load import choosing
 from chaos.audit.load.browsing import origin_of
@@ -56,7 +56,7 @@ class Discovery:
         self._sandbox = runner.sandbox
         self._unasked: set[str] = set()
         """The URLs that the user has not named."""
-        self._changed_by_journeys: set[tuple[str, str]] = set()
+        self._changed_by_journeys: set[Changed] = set()
 
     def run(self, wanted: Traffic) -> None:
         """Raises :class:`Deviation` if the copy does not work."""
@@ -219,11 +219,11 @@ class Discovery:
 
     # What only the load has shown.
 
-    def _look_at_data(self, changed_by_load: set[tuple[str, str]]) -> None:
+    def _look_at_data(self, changed_by_load: set[Changed]) -> None:
         layout = self._runner.layout
         for name, service in layout.services.items():
-            if service.store is not None:
-                layout.services[name] = replace(service, store=with_purpose(self._sandbox, name, service.store))
+            store = service.store and with_purpose(self._sandbox, name, service.store)
+            layout.services[name] = replace(service, store=store, usual_lines=usual_shapes(self._sandbox.output(name)))
         Workers(self._sandbox, layout).find()
         survey = VolumeSurvey(self._sandbox, layout, changed_by_load, self._changed_by_journeys)
         survey.run()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
 
 from chaos.audit.data.purposes import CACHE_LABEL
@@ -16,29 +16,62 @@ TELLING = re.compile(
     r"|lost|not properly shut down|recovery|will be initialized|initializing database|keys loaded",
     re.IGNORECASE,
 )
-NOISE = re.compile(r"^\s|^Traceback|^During handling|^The above exception|^\(Background on|\" [1-3]\d\d\b|overcommit")
-"""The frames of a traceback, which its last line sums up; requests that have succeeded; and a store's advice at every
-start."""
+NOISE = re.compile(
+    r"^\s|^Traceback|^During handling|^The above exception|^\(Background on|\" [1-3]\d\d\b|overcommit|\"s\":\"I\""
+)
+"""The frames of a traceback, which its last line sums up; requests that have succeeded; and what stores print only as
+information."""
 COLOUR = re.compile(r"\x1b\[[\d;]*m")
 
 
-def log_excerpt(logs: Mapping[str, str], services: Iterable[str], *, or_else_the_end: bool = False) -> str:
-    """The telling lines of some services, in their order. ``or_else_the_end`` is for a first service without any."""
+def log_excerpt(
+    logs: Mapping[str, str], services: Iterable[str], usual: Container[str] = (), *, or_else_the_end: bool = False
+) -> str:
+    """The telling lines of some services, in their order, without those whose shape is ``usual``.
+
+    ``or_else_the_end`` adds the first service's last line, or several if none is telling.
+    """
     excerpt: list[str] = []
     for number, service in enumerate(dict.fromkeys(services)):
-        lines = [line for line in COLOUR.sub("", logs.get(service, "")).splitlines() if line.strip()]
-        shown = [line for line in lines if TELLING.search(line) and not NOISE.search(line)]
+        lines = _lines_of(logs.get(service, ""))
+        shown = [line for line in _alarming(lines) if _shape_of(line) not in usual]
         if or_else_the_end and not number:
             shown = [*shown, *lines[-1:]] if shown else lines
-        excerpt += [f"{service} | {line[:LINE_CHARACTERS]}" for line in _last_distinct(shown)]
+        excerpt += [f"{service} | {_cut(line)}" for line in _last_distinct(shown)]
     return "\n".join(excerpt[:LINES_MAX])
 
 
+def usual_shapes(output: str) -> frozenset[str]:
+    """For :func:`log_excerpt`, from what a service has printed without a fault."""
+    return frozenset(map(_shape_of, _alarming(_lines_of(output))))
+
+
+def _lines_of(output: str) -> list[str]:
+    return [line for line in COLOUR.sub("", output).splitlines() if line.strip()]
+
+
+def _alarming(lines: list[str]) -> list[str]:
+    return [line for line in lines if TELLING.search(line) and not NOISE.search(line)]
+
+
+def _shape_of(line: str) -> str:
+    """Lines that differ only in numbers, such as times and process ids, have the same."""
+    return re.sub(r"[\da-f]{8,}|\d+", "0", line)
+
+
+def _cut(line: str) -> str:
+    """A long line, as in JSON, around its last telling word."""
+    ends = [match.end() for match in TELLING.finditer(line)]
+    begin = max(0, max(ends, default=0) - LINE_CHARACTERS * 3 // 4)
+    if len(line) <= LINE_CHARACTERS or not begin:
+        return line[:LINE_CHARACTERS]
+    return "…" + line[begin : begin + LINE_CHARACTERS]
+
+
 def _last_distinct(lines: list[str]) -> list[str]:
-    """Lines that differ only in numbers, such as times and process ids, count as one."""
     by_shape: dict[str, str] = {}
     for line in lines:
-        shape = re.sub(r"[\da-f]{8,}|\d+", "0", line)
+        shape = _shape_of(line)
         by_shape.pop(shape, None)
         by_shape[shape] = line
     return list(by_shape.values())[-LINES_A_SERVICE:]
@@ -118,8 +151,16 @@ def _for_loss(case: Case, layout: Layout) -> str:
     if store is not None:
         return "Let the application wait until a write is in the store's journal on disk before it answers."
     if case.experiment.fault == "power-off":
-        return "Sync a write to disk before acknowledging it: fsync for files, synchronous=FULL in SQLite."
+        return _for_unsynced(case, layout)
     return "Store a write before acknowledging it, and report an error if that fails."
+
+
+def _for_unsynced(case: Case, layout: Layout) -> str:
+    disk = case.experiment.disk(layout)
+    if disk is not None and disk.databases:
+        # With a rollback journal and FULL, the journal's removal is not synced, and it undoes the last commit.
+        return "In SQLite, set synchronous=EXTRA, or journal_mode=WAL with synchronous=FULL."
+    return "Sync a file and its directory before acknowledging the write."
 
 
 def _for_ephemeral(case: Case, layout: Layout) -> str:

@@ -122,7 +122,10 @@ class Findings:
         restarts = all(service.restart_policy for service in self._result.services if service.name == name)
         case = explaining.Case(finding.kind, name, finding.what, "", play.experiment, restarts)
         services = explaining.services_to_quote(case, self._layout)
-        finding.log = explaining.log_excerpt(play.seen.logs, services, or_else_the_end=finding.kind == "down")
+        usual: set[str] = set()
+        if finding.kind != "ephemeral":  # there, that a service starts as it did the first time is the very point
+            usual.update(*(service.usual_lines for service in self._layout.services.values()))
+        finding.log = explaining.log_excerpt(play.seen.logs, services, usual, or_else_the_end=finding.kind == "down")
         finding.remedy = explaining.remedy_for(case._replace(log=finding.log), self._layout)
         if finding.kind == "down":
             finding.detail = finding.log

@@ -110,20 +110,24 @@ def advice_for(name: str) -> str:
     return f"add a --url or a --journey that uses {name}"
 
 
+def possible_links(layout: Layout, declared: Collection[Link]) -> list[Link]:
+    """The declared dependencies between services that keep running, without those on one that nobody can call."""
+    running = [link for link in declared if set(link) <= layout.services.keys()]
+    return [(caller, name) for caller, name in running if layout.services[name].port or layout.store_of(name)]
+
+
 def of_load(layout: Layout, declared: Collection[Link]) -> Iterator[Gap]:
     """The dependencies and data stores that the load does not reach, so that their faults show nothing."""
-    at_work = layout.consumers | layout.pollers
     idle = set()
-    for link in declared:
+    for link in possible_links(layout, declared):
         caller, name = link
-        if not {caller, name} <= layout.services.keys() or link in at_work or layout.is_loaded(link):
+        if link in layout.consumers | layout.pollers or layout.is_loaded(link):
             continue
         why = f"{caller} depends on {name}, but does not use it under this load; {advice_for(name)}"
         gap = Gap(f"link:{caller}:{name}", why, [*_on_process(name), Experiment("cut", name, caller)])
-        if layout.store_of(name) is None and not _serves(caller, layout):
-            # Such as a worker that starts after the web service, which migrates the database.
-            gap = gap._replace(is_optional=True)
-        yield gap
+        # It may only start after the other, as a worker does after the web service that migrates the database.
+        is_about_order = not _serves(caller, layout) or name in layout.traffic.services()
+        yield gap._replace(is_optional=layout.store_of(name) is None and is_about_order)
         idle.add(name)
     if not layout.traffic:
         return

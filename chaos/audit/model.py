@@ -62,6 +62,9 @@ class Service:
     store: Store | None = None
     volumes: tuple[Volume, ...] = ()
     """Other than the store's ``data``."""
+    log_files: tuple[str, ...] = ()
+    usual_lines: frozenset[str] = frozenset()
+    """The shapes of the alarming lines that it prints even without a fault."""
 
     def disks(self) -> list[Volume]:
         """All its volumes whose power can be cut, the most important first."""

@@ -17,6 +17,7 @@ from chaos.audit import playbooks
 from chaos.audit.aftermath import Aftermath
 from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.integrity import Unchecked, damage_in
+from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.recreation import Recreation
 from chaos.audit.data.workers import LOOKS_MAX, Workers
 from chaos.audit.load.requesting import await_load, errors_at
@@ -76,8 +77,7 @@ class Runner:
         """From discovery, on this copy or another."""
         self._waves: list[list[str]] = []
         self._is_fresh = False
-        self._trouble = ""
-        """Why no play on this copy can prove anything."""
+        self._log_files: LogFiles | None = None
 
     def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
         """Start the copy with new containers and new data, and with other ``commands`` for some services."""
@@ -92,9 +92,7 @@ class Runner:
         self.start(commands)
         await_load(self.sandbox, self.layout.traffic)
         self._is_fresh = True
-        self._trouble = ""
-        for worker, queue in self._idle_workers(PATIENCE_S):
-            self._trouble = f"{worker} takes no jobs from {queue} even without a fault"
+        self._idle_workers(PATIENCE_S)
 
     def _idle_workers(self, patience_s: float) -> set[Link]:
         workers = Workers(self.sandbox, self.layout)
@@ -150,16 +148,25 @@ class Runner:
         if why := why_locked():
             raise Interrupted(why)
         self.sandbox.sleep(0)
-        if self._trouble:
-            return Observation(trouble=self._trouble)
+        is_first, self._is_fresh = self._is_fresh, False
+        # Or this fault would be blamed for what an earlier one has done.
+        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(LOOKS_MAX)):
+            worker, queue = min(idle)
+            return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
+        self._log_files = LogFiles(self.sandbox, self.layout)
         if experiment == RECREATE:
             seen = Recreation(self.sandbox, self.layout, self._waves).play()
         else:
             seen = self._play_game_day(experiment, recovery_s, after_s)
-        seen.is_first, self._is_fresh = self._is_fresh, False
+        seen.is_first = is_first
         if not seen.trouble:
             self._check_databases(experiment, seen)
         return seen
+
+    def add_log_files(self, seen: Observation) -> None:
+        """Add to the evidence of the latest play what services have written to log files meanwhile."""
+        for name, text in self._log_files.added() if self._log_files else ():
+            seen.logs[name] = f"{seen.logs.get(name, '')}\n{text}"
 
     def _play_game_day(self, experiment: Experiment, recovery_s: float, after_s: float) -> Observation:
         playbook, targets = self._write_files(experiment, recovery_s, after_s)

@@ -86,8 +86,8 @@ def _volumes(audit: Audit) -> list[str]:
     for path, count in checks.items():
         lines.append(f"{path} passed SQLite's integrity check after {counted(count, 'fault')} of its disk.")
     for outcome in audit.experiments:
-        if outcome.proof and outcome.writes is None:
-            lines.append(f"In {outcome.name}, {outcome.proof}.")
+        if outcome.writes is None and (proof := audit.proof_of(outcome)):
+            lines.append(f"In {outcome.name}, {proof}.")
     return lines
 
 

@@ -225,6 +225,13 @@ class Audit(msgspec.Struct, kw_only=True):
     def gaps(self) -> list[Untested]:
         return [it for it in self.untested if it.blocks and it.id not in self.accepted]
 
+    def proof_of(self, outcome: Outcome) -> str:
+        """What an experiment has proved about data. Once a service has lost writes, keeping others was luck."""
+        services = outcome.name.split(":")[1:2]
+        if any(finding.id == f"loss:{service}" for finding in self.findings for service in services):
+            return ""
+        return outcome.proof
+
     def repeat(self, finding: Finding) -> str:
         if not finding.playbook:
             return " ".join(filter(None, [self.command, self.load_options, f"--only={finding.experiments[0]}"]))
@@ -246,6 +253,6 @@ class Audit(msgspec.Struct, kw_only=True):
         # Lost writes first: the first sentence gives the figures of the first excuse.
         for outcome in sorted(self.experiments, key=lambda outcome: (not outcome.proof, outcome.writes is None)):
             if outcome.name not in involved:
-                yield replace(outcome.as_claim(), text=outcome.proof or clause)
+                yield replace(outcome.as_claim(), text=self.proof_of(outcome) or clause)
         for gap in self.untested:
             yield replace(gap.as_claim(), stopped=stop is not None)

@@ -71,7 +71,7 @@ def unsafe_settings(project: Project, name: str) -> list[Unsafe]:
     return [
         *_unknown_keys(service),
         *_privileges(service),
-        *_unsafe_mounts(service),
+        *unsafe_mounts(service),
         *_external_files(project, service),
     ]
 
@@ -122,7 +122,7 @@ def _privileges(service: Service) -> Iterator[Unsafe]:
         yield Unsafe("deploy.resources.reservations.devices", "deploy", "resources")
 
 
-def _unsafe_mounts(service: Service) -> Iterator[Unsafe]:
+def unsafe_mounts(service: Service) -> Iterator[Unsafe]:
     for mount in service["volumes"]:
         if mount["type"] not in ("bind", "volume", "tmpfs"):
             yield Unsafe(f"volumes: type {mount['type']}")

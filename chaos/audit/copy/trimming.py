@@ -12,8 +12,8 @@ from chaos.audit.copy.project import Project, Service, dependencies
 from chaos.audit.data.stores import image_name, kind_by_image
 from reports.phrases import shortened
 
-NEED_THE_SOCKET = re.compile(".*(traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle).*")
-"""The images that have nothing to do without the Docker socket, if they mount it."""
+NEED_THE_SOCKET = re.compile("traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle")
+"""The services and images that have nothing to do without the Docker socket, if they mount it."""
 
 
 class LeftOut(NamedTuple):
@@ -51,7 +51,7 @@ def trimmed(project: Project) -> tuple[Project, list[LeftOut]]:
 def _needed(project: Project, safe: Collection[str]) -> set[str]:
     """The safe services, those that are part of the application, and what these depend on."""
     services = project.services
-    useful = {name for name, service in services.items() if name in safe or not _only_serves_docker(service)}
+    useful = {name for name, service in services.items() if name in safe or not _only_serves_docker(name, service)}
     needed = {name for name in useful if name in safe or _is_part_of_the_application(project, name)}
     if all(_is_store(services[name]) for name in needed):
         # The application is among the others, as a dashboard for Docker is. Its port tells it from a helper.
@@ -73,7 +73,7 @@ def _is_part_of_the_application(project: Project, name: str) -> bool:
         return True
     if _has_socket(service):
         return False  # a tool for Docker, whatever port and volume it has
-    return bool(service.get("ports")) or service.get("network_mode") == "host" or _has_data(service)
+    return bool(service.get("ports")) or _has_data(service)
 
 
 def _is_store(service: Service) -> bool:
@@ -81,12 +81,13 @@ def _is_store(service: Service) -> bool:
 
 
 def _has_data(service: Service) -> bool:
-    return any(mount["type"] == "volume" and mount["source"] for mount in service["volumes"])
+    safe = policy.without(service, list(policy.unsafe_mounts(service)))
+    return any(mount["source"] and not mount.get("read_only") for mount in safe["volumes"])
 
 
 def _has_socket(service: Service) -> bool:
     return any(mount["source"].endswith(policy.DOCKER_SOCKET) for mount in service["volumes"])
 
 
-def _only_serves_docker(service: Service) -> bool:
-    return _has_socket(service) and NEED_THE_SOCKET.fullmatch(image_name(service.get("image", ""))) is not None
+def _only_serves_docker(name: str, service: Service) -> bool:
+    return _has_socket(service) and NEED_THE_SOCKET.search(f"{name} {image_name(service.get('image', ''))}") is not None

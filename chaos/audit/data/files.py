@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 import re
+import shutil
+import tarfile
+import tempfile
 from datetime import datetime
-from typing import NamedTuple
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import docker.errors
 
 from chaos.audit.copy.sandbox import Sandbox, root_of
 from chaos.machines.agent.host import HostError
@@ -66,3 +72,25 @@ def written_files(
 def declared_places(sandbox: Sandbox, service: str) -> set[str]:
     """The mount points at which a new container of a service finds what the old one has left."""
     return {mount["target"] for mount in sandbox.project.services[service]["volumes"] if mount["source"]}
+
+
+def copy_out(api: Any, container: str, path: str, copy: Path) -> dict[str, Any] | None:
+    """Copy a file of a container, running or not. Returns its size and time; None if there is no such file.
+
+    The engine does it, because it follows a link only within the container.
+    """
+    with tempfile.TemporaryFile() as archive:
+        try:
+            pieces, version = api.get_archive(container, path)
+        except docker.errors.NotFound:
+            return None
+        archive.writelines(pieces)
+        archive.seek(0)
+        with tarfile.open(fileobj=archive) as members:
+            member = members.next()
+            content = members.extractfile(member) if member is not None and member.isfile() else None
+            if content is None:
+                return None
+            with copy.open("wb") as target:
+                shutil.copyfileobj(content, target)
+    return dict(version)

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import shutil
 import sqlite3
-import tarfile
 import tempfile
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-import docker.errors
+from chaos.audit.data.files import copy_out
 
 SUFFIXES = ("", "-wal", "-journal")
 """SQLite recovers a database from the files beside it."""
@@ -52,15 +50,5 @@ def check(database: Path) -> str:
 
 
 def _fetch(api: Any, container: str, path: str, copy: Path) -> dict[str, Any]:
-    """Copy a database out of a container, running or not. Returns the size and time of each of its files."""
-    versions = {}
-    for suffix in SUFFIXES:
-        with suppress(docker.errors.NotFound), tempfile.TemporaryFile() as archive:
-            pieces, versions[suffix] = api.get_archive(container, path + suffix)
-            archive.writelines(pieces)
-            archive.seek(0)
-            with tarfile.open(fileobj=archive) as members, open(f"{copy}{suffix}", "wb") as target:
-                member = members.next()
-                if member is not None and member.isfile() and (content := members.extractfile(member)):
-                    shutil.copyfileobj(content, target)
-    return versions
+    """Copy a database out of a container. Returns the size and time of each of its files."""
+    return {suffix: copy_out(api, container, path + suffix, Path(f"{copy}{suffix}")) for suffix in SUFFIXES}

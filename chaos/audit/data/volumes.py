@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
 from chaos.audit import gaps
 from chaos.audit.copy.project import replicas
@@ -19,32 +20,40 @@ from chaos.machines.docker.sharing import Inspected
 
 DATABASES_MAX = 20
 """For each volume."""
+LOG_FILES_MAX = 4
 
 
-def changed_data(sandbox: Sandbox, since_wall_s: float) -> set[tuple[str, str]]:
-    """The data files in volumes that have changed since a time, each as its service and its path."""
+class Changed(NamedTuple):
+    """A data file in a volume."""
+
+    service: str
+    volume: str
+    path: str
+
+
+def changed_data(sandbox: Sandbox, since_wall_s: float) -> set[Changed]:
     changed = set()
     for name, (container, *_) in sandbox.running().items():
         files = written_files(sandbox, container, since_wall_s, layer=False)
-        changed |= {(name, file.path) for file in files if file.is_data}
+        changed |= {Changed(name, file.place, file.path) for file in files if file.is_data}
     return changed
 
 
 class VolumeSurvey:
-    """Adds volumes and undeclared data to a layout. ``by_load`` and ``by_journeys`` are from :func:`changed_data`."""
+    """Adds volumes and undeclared data to a layout. ``by_load`` and ``by_journeys`` are what these have written."""
 
     def __init__(
         self,
         sandbox: Sandbox,
         layout: Layout,
-        by_load: Collection[tuple[str, str]],
-        by_journeys: Collection[tuple[str, str]],
+        by_load: Collection[Changed],
+        by_journeys: Collection[Changed],
     ) -> None:
         self.gaps: list[Gap] = []
         self._sandbox = sandbox
         self._layout = layout
-        self._by_load = by_load
-        self._by_journeys = by_journeys
+        self._by_load = {(file.service, file.volume) for file in by_load}
+        self._by_journeys = {(file.service, file.volume) for file in by_journeys}
         self._claimed: set[tuple[str, str]] = set()
         """The mounts of shared volumes whose experiments strike another service."""
 
@@ -59,7 +68,10 @@ class VolumeSurvey:
                 continue
             container = running[name][0]
             files = written_files(self._sandbox, container)
-            self._layout.services[name] = replace(service, volumes=tuple(self._volumes(name, container, files)))
+            volumes = tuple(self._volumes(name, container, files))
+            # A store's *.log may well be its journal.
+            logs = () if service.store else tuple(file.path for file in files if file.path.endswith(".log"))
+            self._layout.services[name] = replace(service, volumes=volumes, log_files=logs[:LOG_FILES_MAX])
             if paths := self._undeclared(name, container, files):
                 undeclared[name] = paths
         self._layout.undeclared = undeclared
@@ -113,10 +125,9 @@ class VolumeSurvey:
 
     def _note_uncounted(self, name: str, path: str, data: Sequence[File]) -> None:
         """Only a journey can say what a power cut has lost of an application's own files."""
-        keys = {(name, file.path) for file in data}
-        if not keys.isdisjoint(self._by_journeys):
+        if (name, path) in self._by_journeys:
             return
-        is_alive = any(file.is_sqlite for file in data) or not keys.isdisjoint(self._by_load)
+        is_alive = any(file.is_sqlite for file in data) or (name, path) in self._by_load
         self.gaps.append(gaps.of_volume(name, path, is_optional=bool(self._layout.traffic.journeys) and not is_alive))
 
     def _can_be_checked(self, name: str, container: Inspected, database: str) -> bool:

@@ -61,6 +61,11 @@ class Browser:
                     self._answers[url] = answer
         return self._answers[url]
 
+    def answers(self, url: str) -> bool:
+        """Whether a URL works without leading elsewhere."""
+        answer = self.get(url)
+        return answer is not None and answer.status < 300
+
     def end_of_redirects(self, url: str) -> str:
         """The page that a URL leads to within the copy, and that works; the URL itself if there is none."""
         current = url

@@ -25,6 +25,7 @@ from reports.phrases import counted
 
 LOCAL_URL = re.compile(r"(?:(https?)://)?(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[\w./~-]*)")
 """In the command of a health check."""
+HEALTH_PATHS = ("/health", "/healthz", "/healthcheck", "/api/health", "/actuator/health")
 OF_A_SPECIFICATION_MAX = 12
 
 
@@ -140,8 +141,9 @@ class RouteFinder:
             for origin in dict.fromkeys(map(origin_of, self._roots)):
                 if specification := browser.specification(origin):
                     self._add_specification(specification, origin)
+                health_urls += [origin + path for path in HEALTH_PATHS]
             self.candidates += [Candidate(url, "page") for url in browser.linked_from(pages)]
-        self.candidates += [Candidate(url, "health") for url in health_urls if browser.get(url)]
+        self.candidates += [Candidate(url, "health") for url in dict.fromkeys(health_urls) if browser.answers(url)]
         # An API often has nothing at its root. That is no gap if something else works there.
         served = {origin_of(url) for url in (self.traffic.host, *(candidate.url for candidate in self.candidates))}
         self._note_broken({url: why for url, why in errors.items() if origin_of(url) not in served}, self._roots)
@@ -162,15 +164,16 @@ class RouteFinder:
         generates = self.traffic.generates and not self.traffic.journeys
         with suppress(InputError):  # the user has not asked for this file
             found, gaps = with_openapi(self.traffic, specification, origin, generate=generates)
-            urls = [url for url in found.urls if is_repeatable(url) and not urlsplit(url).query][
-                :OF_A_SPECIFICATION_MAX
-            ]
+            # Many routes answer for an id that does not exist, and ask their store to find that out.
+            guessed = [re.sub(r"\{[^/]*\}", "1", gap.what.removeprefix("route:")) for gap in gaps if "{" in gap.what]
+            urls = [*found.urls, *(origin + specification.base_path() + path for path in guessed)]
+            urls = [url for url in urls if is_repeatable(url) and not urlsplit(url).query][:OF_A_SPECIFICATION_MAX]
             errors = errors_at(self._sandbox, self.traffic, urls)
             self.candidates += [Candidate(url, "page") for url in urls if url not in errors]
             if generates:
                 # Without paths of their own, so that one which does not work leaves no route untested.
                 self.traffic = replace(found, urls=(), generated=dict.fromkeys(found.generated, ()))
-            if unused := len(gaps) + len(errors):
+            if unused := len(gaps) - len(guessed) + len(errors):
                 why = f"{counted(unused, 'operation')} of the OpenAPI file at {origin} cannot be used without help"
                 self.gaps.append(Gap("openapi", f"{why}; --openapi says why", is_optional=True))
 

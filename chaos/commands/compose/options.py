@@ -14,6 +14,7 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.audit.copy import project
+from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.firewall import ALLOWANCES
 from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.copy.trimming import trimmed
@@ -86,7 +87,9 @@ class Subject:
         self.skipped, self.allowed = split(skipped), split(allowed)
         if unknown := set(self.allowed) - set(ALLOWANCES):
             raise InputError(f"--allow takes {', '.join(ALLOWANCES)}, not '{min(unknown)}'")
-        self.project, self.left_out = trimmed(project.load(files or (), split(profiles), self.skipped))
+        self.project, self.left_out = trimmed(
+            with_bound_volumes(project.load(files or (), split(profiles), self.skipped))
+        )
         refuse_unsafe(self.project)
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]

@@ -147,6 +147,9 @@ class DockerMachine(Containers, Bridged):
         def apply() -> object:
             for node in nodes:
                 self.mark_disk_broken(node)
+            if lose_unsynced:
+                # First, or a store that syncs ten times a second would do so while its network is being cut.
+                self._host.call("freeze", cgroups=list(filter(None, map(self.cgroup, nodes))))
             done = change.apply()
             self.running(nodes, DEATH_TIMEOUT_S)
             self.wait_released(nodes)

@@ -5,9 +5,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from chaos.audit.auditor import Auditor
+from chaos.audit.describing import describe
 from chaos.audit.model import Layout, Service, Store, Traffic
 from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
+from chaos.audit.turns import Turns
 from reports.audit.result import Audit
 
 LAYOUT = Layout(
@@ -35,7 +37,7 @@ def seen(during=OK, after=OK, first=None, **more):
     return Observation("run", healing_s=12, ended_s=72, requests={"GET /": requests}, **more)
 
 
-def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None):
+def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None, turns=None):
     """The result of one experiment whose evidence comes from ``play(experiment, recovery_s, after_s)``."""
     project = SimpleNamespace(services={name: {} for name in layout.services})
     runner = SimpleNamespace(
@@ -45,18 +47,21 @@ def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None):
         restart=lambda: None,
         sandbox=SimpleNamespace(say=lambda text: None, project=project),
         play=play,
+        add_log_files=lambda seen: None,
+        works=lambda: True,
         files=lambda _: (Path("a"), Path("b")),
     )
     result = Audit(project="shop", accepted=list(accepted))
+    describe(result, layout, project)
     with suppress(KeyboardInterrupt) if stop else nullcontext():
-        Auditor(runner, result, 60, lambda finding: None).examine(experiment)
+        Auditor(runner, result, 60, lambda finding: None, turns or Turns()).examine(experiment)
     result.conclude(stop)
     return result
 
 
-def audited(experiment, *evidence, accepted=(), layout=LAYOUT):
+def audited(experiment, *evidence, accepted=(), layout=LAYOUT, turns=None):
     """The result if the plays yield this evidence, all of which must be asked for."""
     left = list(evidence)
-    result = audit_of(experiment, lambda *_: left.pop(0), accepted, layout)
+    result = audit_of(experiment, lambda *_: left.pop(0), accepted, layout, turns=turns)
     assert not left
     return result

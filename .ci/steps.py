@@ -109,7 +109,7 @@ STEPS = (
         400,
     ),
     slow("promises", " ".join(PROMISES), using(PLATFORM, TARGET_FILES, ISOLATION), 700),
-    slow("audit", f"{AUDIT} -k 'not shop'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
+    slow("audit", f"-n 3 {AUDIT} -k 'not shop'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
     slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), SYSTEMS), 400),
     slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),
     slow("killed-controller", SELFTEST, OWN_DAYS, 300),
@@ -125,7 +125,7 @@ STEPS = (
     # Each of these takes most of the budget.
     slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", OWN_DAYS, 1800),
     slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", using(DATABASE, TARGET_FILES, PODS), 1800),
-    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 1600),
+    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 600),
 )
 
 

@@ -13,6 +13,7 @@ from chaos.audit.copy import removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.sandbox import private_copy
+from chaos.engine.stop import StopRequest
 from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import PROJECT
 from tests.e2e.systems.images import image_of
@@ -40,10 +41,15 @@ def sleeper(image, tmp_path, monkeypatch):
     return Project("sleeper", tmp_path, normalized({"services": {"web": service}}))
 
 
+def start(copy):
+    copy.reset({})
+    copy.up(["web"])
+
+
 @pytest.mark.parametrize("lost", ["boot mark", "file of the user's"])
 def test_a_container_stays_down_without_a_file_that_it_mounts(sleeper, lost):
-    with private_copy(sleeper, (), print) as copy:
-        copy.start({})
+    with private_copy(sleeper, (), print, StopRequest()) as copy:
+        start(copy)
         (container,) = copy.containers()["web"]
         copy.api.restart(container, timeout=0)
         file = Path(boot_mark(copy.id)) if lost == "boot mark" else sleeper.directory / "settings"
@@ -62,8 +68,11 @@ def test_a_copy_is_refused_if_compose_lets_docker_create_the_mark(sleeper, monke
 
     for_running = Copy.for_running
     monkeypatch.setattr(Copy, "for_running", with_short_syntax)
-    with pytest.raises(InputError, match="without its firewall"), private_copy(sleeper, (), print) as copy:
-        copy.start({})
+    with (
+        pytest.raises(InputError, match="without its firewall"),
+        private_copy(sleeper, (), print, StopRequest()) as copy,
+    ):
+        start(copy)
 
 
 def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sleeper, image):
@@ -73,7 +82,7 @@ def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sl
         how = api.create_host_config(binds=[f"{boot_mark(abandoned)}:/dev/.blackstart:ro"], network_mode="none")
         api.start(api.create_container(image, ["sleep", "600"], labels={PROJECT: abandoned}, host_config=how))
         assert Path(boot_mark(abandoned)).is_dir()
-        with private_copy(sleeper, (), print):
+        with private_copy(sleeper, (), print, StopRequest()):
             assert not api.containers(all=True, filters={"label": f"{PROJECT}={abandoned}"})
     assert not Path(boot_mark(abandoned)).exists()
     assert not list(removal.home().iterdir())

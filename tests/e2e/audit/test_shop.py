@@ -30,6 +30,8 @@ def test_flawed(project):
         project.blackstart.said()
     )
     assert "With synchronous_commit=on, 0 of" in result["findings"][0]["detail"]
+    assert "is the shop running already?" in result["findings"][1]["log"]
+    assert all(finding["remedy"] for finding in result["findings"])
     assert result["dependencies"] == [["proxy", "web"], ["web", "cache"], ["web", "db"]]
 
 

@@ -21,10 +21,12 @@ STORES = f"""services:
     command: sh -c 'exec postgres -c synchronous_commit=off -c wal_writer_delay=2s'
     environment: {{POSTGRES_PASSWORD_FILE: /run/secrets/password}}
     secrets: [password]
+    volumes: [postgres:/var/lib/postgresql/data]
   mysql:
     image: ${{MARIADB_IMAGE}}
     command: mariadbd --innodb-flush-log-at-trx-commit=2
     environment: {{MARIADB_ROOT_PASSWORD: {PASSWORD}}}
+    volumes: [mysql:/var/lib/mysql]
   redis:
     image: ${{PYTHON_IMAGE}}
     command: redis-server --dir /data --requirepass {PASSWORD}
@@ -32,7 +34,8 @@ STORES = f"""services:
   etcd:
     image: ${{PYTHON_IMAGE}}
     command: etcd --data-dir /data --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379
-    volumes: [/data]
+    volumes: [etcd:/data]
+volumes: {{postgres: {{}}, mysql: {{}}, etcd: {{}}}}
 secrets:
   password: {{file: ./password}}
 """
@@ -97,23 +100,24 @@ http.server.ThreadingHTTPServer(("", 8000), Handler).serve_forever()
 
 
 def test_data_that_is_never_tested_keeps_the_audit_from_passing(project):
-    """A volume that never loses power, a Redis that the load does not reach, and a store that takes no test data."""
+    """Volumes that no journey writes to, a Redis that the load does not reach, and a store that takes no test data."""
     (project.folder / "compose.yaml").write_text("""services:
       web:
         image: "${PYTHON_IMAGE}"
         command: sh -c 'echo 1 > /data/orders && exec python3 -m http.server'
         ports: [8000]
-        volumes: [/data, /never-written]
+        volumes: [data:/data, uploads:/uploads, /never-written]
         stop_signal: SIGKILL
-      jobs: {image: "${REDIS_IMAGE}"}
+      jobs: {image: "${REDIS_IMAGE}", labels: {blackstart.cache: "true"}}
       db:
         image: "${POSTGRES_IMAGE}"
         environment: {POSTGRES_PASSWORD: unused}
         command: postgres -c default_transaction_read_only=on
-    """)
+        volumes: [db:/var/lib/postgresql/data]
+volumes: {data: {}, uploads: {}, db: {}}""")
     only = "--only=crash:jobs,power-off"
     code, result = project.blackstart.call("audit", str(project.folder), only, "--json", timeout_s=900)
     gaps = {gap["id"].removeprefix("untested:") for gap in result.get("untested", ()) if gap["blocks"]}
-    assert (code, gaps) == (3, {"volume:web:/data", "load:jobs", "persistence:jobs", "writes:db"}), (
+    assert (code, gaps) == (3, {"volume:web:/data", "volume:web:/uploads", "load:jobs", "writes:db"}), (
         project.blackstart.said()
     )

@@ -7,10 +7,13 @@ import pytest
 import yaml
 
 from blackstart.errors import InputError
+from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.document import Copy, boot_mark
-from chaos.audit.copy.project import Port, Project, load, normalized
+from chaos.audit.copy.policy import refusals
+from chaos.audit.copy.project import Port, Project, load, normalized, read_output
 from chaos.audit.copy.sandbox import refuse_unsafe
 from chaos.audit.copy.storage import Storage
+from chaos.audit.copy.trimming import trimmed
 from chaos.machines.agent.targetops.volumes import copy_tree, survey_tree
 from tests.helpers.programs import needs
 
@@ -46,6 +49,84 @@ def test_what_could_reach_out_is_refused_by_name(project, setting):
     with pytest.raises(InputError, match=f"(?s)private:\n  bad: {setting.partition(':')[0]}.*--skip bad"):
         refuse_unsafe(project(text))
     refuse_unsafe(project(text, skip=["bad"]))
+    copied, (left_out,) = trimmed(project(text))
+    assert (list(copied.services), left_out.id) == (["good"], "bad")
+
+
+@pytest.mark.parametrize(
+    ("setting", "is_refused"),
+    [
+        ("network_mode: host", False), ("privileged: true", False), ("cap_add: [CHOWN, SYS_ADMIN]", False),
+        ("volumes: [/var/run/docker.sock:/s, /:/host:ro]", False), ("build: {context: ., network: host}", False),
+        ("deploy: {resources: {reservations: {devices: [{count: 1}]}}}", False), ("a_key_of_the_future: 1", False),
+        ("volumes_from: [db]", True), ("secrets: [outside]", True),
+    ],
+)  # fmt: skip
+def test_a_service_that_is_needed_loses_only_its_unsafe_settings(project, setting, is_refused):
+    text = f"""
+        secrets: {{outside: {{external: true}}}}
+        services:
+          db: {{image: postgres}}
+          app: {{image: x, depends_on: {{db: {{condition: service_started}}}}, {setting}}}"""
+    copied, (left_out,) = trimmed(project(text))
+    assert (list(copied.services), left_out.id) == (["db", "app"], "settings:app")
+    assert any(refusals(copied)) == is_refused
+
+
+SOCKET = "volumes: [/var/run/docker.sock:/var/run/docker.sock]"
+
+
+@pytest.mark.parametrize(
+    ("services", "kept"),
+    [
+        (f"app: {{ports: [80]}}, tests: {{ipc: host}}, restarter: {{{SOCKET}}}", ["app"]),
+        (f"app: {{links: [edge]}}, edge: {{image: 'traefik:3', ports: [80], {SOCKET}}}", ["app"]),
+        (f"dashboard: {{ports: [80], {SOCKET}}}, updater: {{{SOCKET}}}, db: {{image: redis}}", ["dashboard", "db"]),
+        ("app: {links: [vpn]}, vpn: {links: [tun], privileged: true}, tun: {pid: host}", ["app", "vpn", "tun"]),
+        ("app: {}, media: {network_mode: host, volumes: [library:/library]}", ["app", "media"]),
+        (f"only: {{image: watchtower, {SOCKET}}}", ["only"]),
+    ],
+)
+def test_the_application_and_what_it_needs_stay(project, services, kept):
+    copied, _ = trimmed(project(f"services: {{{services}}}"))
+    assert (list(copied.services), list(refusals(copied))) == (kept, [])
+
+
+def test_a_small_volume_that_stands_for_a_directory_is_copied(project, tmp_path):
+    for name in ("settings", "empty"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "settings" / "app.ini").touch()
+    bound = with_bound_volumes(project("""
+        services:
+          web: {image: x, volumes: ["settings:/etc/app", "empty:/data", "devices:/host"]}
+          db: {image: postgres, volumes: ["settings:/pg"]}
+        volumes:
+          settings: {driver_opts: {type: none, o: bind, device: HERE/settings}}
+          empty: {driver_opts: {type: none, o: bind, device: HERE/empty}}
+          devices: {driver_opts: {type: none, o: bind, device: /dev}}
+    """))  # fmt: skip
+    kinds = [mount["type"] for service in bound.services.values() for mount in service["volumes"]]
+    assert kinds == ["bind", "volume", "volume", "volume"]
+
+
+@pytest.mark.parametrize(
+    "text", ["0x" + "ab" * 20, "2024-01-01T10:00:00", "2024-13-45", "=", "1:30", "no", "0_1", "<<"]
+)
+def test_what_compose_prints_without_quotes_stays_text(text):
+    assert read_output(f"A: {text}\nretries: 3\ncpus: 0.5\ninit: true\nunset: null\n") == {
+        "A": text, "retries": 3, "cpus": 0.5, "init": True, "unset": None,
+    }  # fmt: skip
+
+
+def test_a_shared_volume_gets_one_disk_unless_only_replicas_write_to_it(project):
+    text = """services:
+        web: {image: x, volumes: ["data:/data", "/scratch"]}
+        proxy: {image: x, volumes: ["data:/srv:ro"]}
+        worker: {image: x, scale: 2, volumes: ["jobs:/jobs"]}"""
+    storage = documents(project(text))[2]
+    assert [storage.disks_of(name) for name in ("web", "proxy", "worker")] == [["/data", "/scratch"], [], []]
+    assert storage.sharers("web", "/data") == [("proxy", "/srv", False)]
+    assert [storage.mounts["web"][1]["source"]] == storage.anonymous_disks
 
 
 def test_names_drivers_and_addresses_are_replaced(project):

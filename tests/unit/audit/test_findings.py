@@ -10,13 +10,15 @@ from chaos import playbook
 from chaos.audit import scaffold
 from chaos.audit.analysis import Analysis, can_hang
 from chaos.audit.data.stores import kind_by_image, logins, safe_command
+from chaos.audit.explaining import usual_shapes
 from chaos.audit.model import Traffic
+from chaos.audit.routes import Request
 from chaos.audit.series import Experiment
 from chaos.systems.external import file
 from loadgen.clients.base import Login
-from reports.audit.render import publish
+from reports.audit.render import notes, publish
 from reports.audit.result import Writes
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audited, seen
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 
 
 @pytest.mark.parametrize(
@@ -59,11 +61,10 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (PAUSE, [seen(HANG), seen(), seen()], "invalid"),
         (PAUSE, [seen(HANG), *[UNCONFIRMED] * 6], "invalid"),
         (CRASH, [replace(seen(ERROR, ERROR), ended_s=27), seen(ERROR, healthy_s=40)], "passed"),
-        (CRASH, [seen(ERROR, ERROR), seen(ERROR), seen(ERROR, ERROR)], "failed"),
-        (CUT_POWER, [seen(down={"db": "refused"}), LOST, LOST], "failed"),
-        (CUT_POWER, [seen(down={"db": "refused"}), KEPT, KEPT], "failed"),
-        (CUT_POWER, [LOST, KEPT, LOST], "failed"),
-        (CUT_POWER, [LOST, KEPT, KEPT], "failed"),
+        (CRASH, [seen(ERROR, ERROR)], "failed"),
+        (CUT_POWER, [seen(down={"db": "refused"})], "failed"),
+        (CUT_POWER, [LOST], "failed"),
+        (CUT_POWER, [KEPT], "passed"),
         (CUT_POWER._replace(service="redis"), [LOST], "passed"),
         # No data is never good news.
         (PAUSE, [UNCONFIRMED] * 3, "invalid"),
@@ -88,8 +89,8 @@ def test_retries_are_measured():
 
 
 def test_what_a_service_says_stays_text(tmp_path):
-    evidence = seen(after=(0.01, "<script>\x1b"))
-    publish(audited(CRASH, evidence, evidence), tmp_path)
+    evidence = seen(after=(0.01, "<script>\x1b"), logs={"client": "error: <script>"})
+    publish(audited(CRASH, evidence), tmp_path)
     assert all("<script>" not in (tmp_path / name).read_text() for name in ("report.html", "summary.md"))
     assert "<script>" in ElementTree.parse(tmp_path / "junit.xml").find(".//failure").get("message")
 
@@ -129,3 +130,46 @@ def test_a_dry_run_takes_a_path_whose_host_is_not_yet_known():
     layout = replace(LAYOUT, traffic=Traffic(LAYOUT.traffic.ports, ("/info",)))
     assert can_hang(PAUSE, layout)
     assert not can_hang(Experiment("pause", "client"), layout)
+
+
+def test_a_finding_quotes_no_line_that_the_service_always_prints():
+    always = "WARNING 12:00:01 cannot reach the update server"
+    client = replace(LAYOUT.services["client"], usual_lines=usual_shapes(always))
+    logs = {"client": f"{always.replace('01', '57')}\nerror: the connection is closed\n" + '"GET /errors" 200 -'}
+    layout = replace(LAYOUT, services=LAYOUT.services | {"client": client})
+    (finding,) = audited(CRASH, seen(ERROR, ERROR, logs=logs), layout=layout).findings
+    assert finding.log == "client | error: the connection is closed"
+
+
+WITH_HEALTH = replace(
+    LAYOUT,
+    usual_s={"GET /": 0.01, "GET /health": 0.01},
+    links_of_route={"GET /": set(), "GET /health": {("client", "db"), ("client", "redis")}},
+    health_routes={"GET /health"},
+)
+
+
+def with_health(page, health):
+    evidence = seen(page)
+    evidence.requests["GET /health"] = seen(health).requests["GET /"]
+    return evidence
+
+
+def test_the_requests_for_a_health_check_cause_no_finding_on_other_routes():
+    (blocked,) = Analysis(PAUSE, WITH_HEALTH, with_health(HANG, HANG), 10, 60).suspects
+    assert blocked.affected == ("GET /health",)
+    assert Analysis(Experiment("crash", "redis"), WITH_HEALTH, with_health(OK, ERROR), 10, 60).suspects == []
+
+
+def test_a_route_that_the_audits_own_writes_have_slowed_down_is_not_overloaded():
+    evidence = seen(ERROR, SLOW)
+    evidence.requests["GET /"].insert(0, Request(-3, *SLOW))
+    assert Analysis(CRASH, LAYOUT, evidence, 10, 60).suspects == []
+
+
+def test_the_report_says_which_dependencies_the_load_has_used():
+    polled = replace(LAYOUT, idle={("client", "redis"): 5.0}, links_of_route={"GET /": {("client", "db")}})
+    assert dict(notes(audited(PAUSE, seen(), layout=polled)))["Dependencies"] == [
+        "client -> db: used by GET /.",
+        "client -> redis: only background traffic; add a --url or a --journey that uses redis.",
+    ]

@@ -32,7 +32,7 @@ def showing(fate=None, result="ok"):
     [("lost", "loss:db"), ("never-finished", "loss:db"), ("duplicated", "duplicate:db"), ("read-late", "late:db")],
 )
 def test_each_fate_is_a_finding(fate, finding):
-    result = audited(CRASH, showing(fate), showing(fate))
+    result = audited(CRASH, *[showing(fate)] * (2 if fate == "read-late" else 1))
     assert (result.verdict, [found.id for found in result.findings]) == ("failed", [finding])
 
 
@@ -41,7 +41,7 @@ def test_writes_that_could_not_be_checked_keep_the_audit_from_passing():
 
 
 def test_a_store_that_syncs_late_loses_power_until_a_write_is_lost():
-    (finding,) = audited(POWER_OFF, showing(), showing(), showing("lost"), showing("lost"), layout=WRITING).findings
+    (finding,) = audited(POWER_OFF, showing(), showing(), showing("lost"), layout=WRITING).findings
     assert "db has synchronous_commit=off" in finding.detail
 
 

@@ -15,6 +15,7 @@ from blackstart import Node
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.load.traffic import traffic_of
+from loadgen.custom import ports
 from loadgen.custom.recorder import ORDERS_VARIABLE, Orders
 from loadgen.custom.urls import get, routes_of
 from tests.helpers.places import ROOT
@@ -103,3 +104,51 @@ for get in requests.get, urllib.request.urlopen, geventhttpclient.useragent.User
     env = os.environ | {ORDERS_VARIABLE: str(tmp_path / "orders.json"), "http_proxy": f"http://{bystander.host}"}
     subprocess.run([sys.executable, "-c", program], env=env, cwd=ROOT, check=True)
     assert (original.seen, len(copy.seen), bystander.seen) == ([], 3, [])
+
+
+BEHIND_A_PROXY = Project(
+    "shop",
+    Path(),
+    {
+        "services": {
+            "web": {"ports": ["8000:80"]},
+            "app": {"expose": ["8000", "9000"]},
+            "api": {
+                "labels": {
+                    "traefik.http.routers.api.rule": "Host(`Shop.example.com`) && PathPrefix(`/api`)",
+                    "traefik.http.services.api.loadbalancer.server.port": "3000",
+                }
+            },
+            "wiki": {"environment": {"VIRTUAL_HOST": "wiki.example.com,www.example.com", "VIRTUAL_PORT": "4000"}},
+            "blog": {"labels": {"caddy": "blog.example.com", "caddy.reverse_proxy": "{{upstreams 5000}}"}},
+            "hidden": {"labels": {"traefik.enable": "false", "traefik.http.routers.a.rule": "Host(`a.example.com`)"}},
+        }
+    },
+)
+
+
+@pytest.mark.parametrize(
+    ("given", "sent", "destination"),
+    [
+        ("localhost:8000/a", "http://localhost:8000/a", ("web", 80)),
+        ("http://app:8000/a?b", "http://localhost:8001/a?b", ("app", 8000)),
+        ("localhost:9000/a", "http://localhost:9000/a", ("app", 9000)),
+        ("https://shop.example.com/api/a", "http://shop.example.com:3000/api/a", ("api", 3000)),
+        ("wiki.example.com/", "http://wiki.example.com:4000/", ("wiki", 4000)),
+        ("blog.example.com/", "http://blog.example.com:5000/", ("blog", 5000)),
+    ],
+)
+def test_a_service_needs_no_published_port(given, sent, destination):
+    traffic, _ = traffic_of(BEHIND_A_PROXY, [given], None, None)
+    nodes = [Node(destination[0], "192.0.2.1", "", destination[0])]
+    orders = Orders(run="", nodes=nodes, ports=traffic.destinations(), aliases=list(traffic.aliases))
+    assert (traffic.urls, ports.destination(orders, *ports.host_and_port(sent))) == (
+        (sent,),
+        ("192.0.2.1", destination[1]),
+    )
+
+
+@pytest.mark.parametrize("url", ["shop.example.com/admin", "a.example.com/", "localhost:1234/"])
+def test_what_no_proxy_would_pass_on_is_refused(url):
+    with pytest.raises(InputError, match=r"(?s)not a port of the project.*api:3000"):
+        traffic_of(BEHIND_A_PROXY, [url], None, None)

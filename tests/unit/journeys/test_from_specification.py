@@ -143,7 +143,8 @@ def test_an_audit_that_may_reach_production_generates_writes_only_if_asked(tmp_p
     (tmp_path / "api.yaml").write_text(yaml.safe_dump(shop_of({"properties": {"note": TEXT}})))
     subject = object.__new__(Subject)
     subject.project, subject.allowed = Project("shop", Path(), {"services": {"web": {"ports": ["8080:80"]}}}), allowed
-    traffic, gaps = subject.traffic(None, tmp_path / "api.yaml", None, None, asked)
+    traffic, gaps = subject.traffic(None, tmp_path / "api.yaml", None, None, asked, asked)
+    assert traffic.follows_links == (not allowed if asked is None else asked)
     assert list(traffic.journeys) == (["orders.journey.yaml"] if writes else [])
     assert any(gap.what == "route:/orders/{order_id}" for gap in gaps) != writes, "the journey requests that route"
     assert any("--generate-writes" in gap.why for gap in gaps) == (bool(allowed) and asked is None)

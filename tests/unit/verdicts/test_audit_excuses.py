@@ -1,17 +1,19 @@
 """What an audit excuses, and the nearest case that it must not."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
 from blackstart.claims import Stop
 from chaos.audit import gaps
-from chaos.audit.data.store_discovery import StoreDiscovery
+from chaos.audit.data.files import File
+from chaos.audit.data.purposes import purpose_of
 from chaos.audit.model import Store
 from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
-from loadgen.clients.base import Persistence
+from chaos.audit.turns import Turns
+from loadgen.clients import SHIPPED
+from loadgen.clients.base import Persistence, Usage
 from reports.audit import render
 from reports.audit.render import notes
 from reports.audit.result import Writes
@@ -83,7 +85,7 @@ def test_one_error_in_many_is_excused_but_not_the_only_request_of_a_rare_route()
     one_in_many = with_checkout(*often, (71.5, "HTTP 500"))
     assert outcome(audited(CRASH, one_in_many, layout=WITH_CHECKOUT)) == ("passed", [], {"rare-errors"})
     rare = with_checkout((3, "HTTP 500"), (30, "HTTP 500"))
-    assert outcome(audited(CRASH, rare, rare, layout=WITH_CHECKOUT)) == ("failed", ["recovery:db"], set())
+    assert outcome(audited(CRASH, rare, layout=WITH_CHECKOUT)) == ("failed", ["recovery:db"], set())
 
 
 def test_a_route_that_failed_and_was_never_asked_again_is_untested():
@@ -98,9 +100,7 @@ def test_a_route_that_failed_and_was_never_asked_again_is_untested():
 def test_a_service_that_stays_dead_once_is_a_finding_but_a_hang_is_untested():
     assert outcome(audited(PAUSE, seen(HANG), seen(), seen())) == ("invalid", [], {"seen-once"})
     dead = seen(ERROR, ERROR, down={"client": "it is not running"})
-    result = audited(CRASH, dead, seen(ERROR), seen(ERROR))
-    assert outcome(result) == ("failed", ["down:client:after:db"], set())
-    assert "It was seen in 1 of 3 plays." in result.findings[0].what
+    assert outcome(audited(CRASH, dead)) == ("failed", ["down:client:after:db"], set())
 
 
 @pytest.mark.excuse("slow-recovery")
@@ -109,14 +109,14 @@ def test_a_short_wait_is_explained_only_by_a_recovery_that_is_as_slow():
     slowly, at_once = seen(ERROR, healthy_s=40), seen(ERROR)
     assert outcome(audited(CRASH, early, slowly)) == ("passed", [], {"slow-recovery"})
     assert outcome(audited(CRASH, early, at_once, at_once)) == ("invalid", [], set())
-    assert outcome(audited(CRASH, seen(ERROR, ERROR), slowly, slowly)) == ("failed", ["recovery:db"], set())
+    assert outcome(audited(CRASH, seen(ERROR, ERROR))) == ("failed", ["recovery:db"], set())
 
 
 @pytest.mark.excuse("busy-host")
 def test_a_busy_host_excuses_slowness_but_no_errors():
     assert outcome(audited(CRASH, seen(after=SLOW, busy_host=True), seen())) == ("passed", [], {"busy-host"})
     failing = seen(after=ERROR, busy_host=True)
-    assert outcome(audited(CRASH, failing, failing)) == ("failed", ["recovery:db"], set())
+    assert outcome(audited(CRASH, failing)) == ("failed", ["recovery:db"], set())
 
 
 def test_a_copy_that_broke_between_two_experiments_is_not_replaced_in_silence():
@@ -132,41 +132,83 @@ def test_a_pass_above_lost_writes_says_so_in_its_first_sentence_and_in_the_repor
 
 
 def test_an_interruption_keeps_what_was_seen():
-    plays = [seen(down={"db": "it is not running"})]
+    plays = [seen(HANG, down={"db": "it is not running"})]
 
     def play(*_):
         if not plays:
             raise KeyboardInterrupt
         return plays.pop()
 
-    result = audit_of(CRASH, play, stop=Stop("interrupted", "a person stopped it"))
-    assert outcome(result) == ("failed", ["down:db"], set())
+    result = audit_of(PAUSE, play, stop=Stop("interrupted", "a person stopped it"))
+    assert outcome(result) == ("failed", ["down:db"], {"seen-once"})
+
+
+DEFAULTS = Persistence(directory="/data", unsafe=("appendonly=no",))
+EVICTING = DEFAULTS._replace(evicts=True)
 
 
 @pytest.mark.excuse("cache")
 @pytest.mark.parametrize(
-    ("name", "labels", "volatile", "cache", "doubt"),
+    ("name", "label", "persistence", "usage", "is_cache"),
     [
-        ("redis", {}, False, True, True),
-        ("redis", {"blackstart.cache": "true"}, False, True, False),
-        ("redis", {"blackstart.cache": "false"}, True, False, False),
-        ("redis", {}, True, True, False),
-        ("page-cache", {}, False, True, False),
+        ("redis", "", DEFAULTS, Usage(expiring_keys=3), True),
+        ("redis", "", EVICTING, Usage(lasting_keys=3), True),
+        ("page-cache", "", DEFAULTS, Usage(lasting_keys=3), True),
+        ("redis", "true", DEFAULTS, Usage(queue_commands=("BRPOP",)), True),
+        ("redis", "", DEFAULTS, Usage(), False),
+        ("redis", "", DEFAULTS, Usage(expiring_keys=3, lasting_keys=1), False),
+        ("redis", "", DEFAULTS, Usage(expiring_keys=3, has_sessions=True), False),
+        ("redis", "", Persistence(directory="/data"), Usage(expiring_keys=3), False),
+        ("cache", "", EVICTING, Usage(queue_commands=("BRPOP",), expiring_keys=3), False),
+        ("cache", "", DEFAULTS, Usage(structure_commands=("ZADD",), lasting_keys=1), False),
+        ("cache", "false", EVICTING, Usage(expiring_keys=3), False),
     ],
 )
-def test_the_lack_of_a_volume_does_not_prove_that_redis_is_a_cache(name, labels, volatile, cache, doubt):
-    project = SimpleNamespace(services={name: {"labels": labels, "volumes": []}})
-    found_gaps = []
-    discovery = StoreDiscovery(SimpleNamespace(project=project), name, {}, found_gaps)
-    persistence = Persistence(directory="/data", unsafe=("appendonly=no",), volatile=volatile)
-    assert discovery._is_cache(Store("redis", False, persistence=persistence)) == cache
-    assert any(gap.as_untested(()).blocks for gap in found_gaps) == doubt
+def test_redis_is_a_cache_only_if_its_use_shows_that(name, label, persistence, usage, is_cache):
+    assert purpose_of(name, label, SHIPPED["redis"], persistence, usage).is_cache == is_cache
+
+
+@pytest.fixture
+def shared():
+    turns = Turns()
+    turns.are_shared = True
+    return turns
+
+
+@pytest.mark.excuse("side-by-side")
+def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(shared):
+    slow, stuck = seen(after=SLOW), seen(ERROR, ERROR, crowded=True)
+    assert outcome(audited(CRASH, slow, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
+    assert outcome(audited(CRASH, slow, slow, slow, turns=shared)) == ("failed", ["overload:db"], set())
+    assert outcome(audited(CRASH, stuck, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
+    assert outcome(audited(CRASH, stuck, stuck, turns=shared)) == ("failed", ["recovery:db"], set())
+    assert outcome(audited(CRASH, replace(stuck, crowded=False), turns=shared)) == ("failed", ["recovery:db"], set())
+    lost = seen(writes=Writes(9, 1, None), crowded=True)
+    assert outcome(audited(CUT_POWER, lost, turns=shared)) == ("failed", ["loss:db"], set())
+
+
+@pytest.mark.excuse("rate-limit")
+@pytest.mark.parametrize("error", ["HTTP 429", "login: POST /login: HTTP 200 instead of 302"])
+def test_a_refusal_is_the_audits_own_doing_unless_a_new_copy_shows_it_too(error):
+    refused = seen(ERROR, (0.01, error))
+    assert outcome(audited(CRASH, refused, seen())) == ("passed", [], {"rate-limit"})
+    assert outcome(audited(CRASH, refused, replace(refused, is_first=True)))[:2] == ("failed", ["recovery:db"])
+    broken = seen(ERROR, (0.01, "login: POST /login: HTTP 500"))
+    assert outcome(audited(CRASH, broken)) == ("failed", ["recovery:db"], set())
+
+
+@pytest.mark.excuse("disposable-files")
+def test_a_database_is_data_even_in_a_temporary_directory():
+    disposable = ["/app/logs/today", "/app/server.log.1", "/tmp/upload", "/run/app.pid", "/app/static/a.css"]
+    assert not any(File(path, "", 1, is_sqlite=False).is_data for path in disposable)
+    assert all(File(path, "", 1, is_sqlite=False).is_data for path in ("/app/catalog/a.json", "/data/blog/1"))
+    assert [File(path, "", 1, is_sqlite=True).is_data for path in ("/tmp/app.db", "/app/cache.db")] == [True, False]
 
 
 @pytest.mark.excuse("pooler")
 @pytest.mark.parametrize(("data", "has_image", "blocks"), [("", False, False), ("/db", False, True), ("", True, True)])
 def test_a_store_without_a_client_is_untested_unless_it_can_hold_no_data(data, has_image, blocks):
-    gap = gaps.of_writes("db", Store("other", False, data), "Blackstart has no client for it", has_image=has_image)
+    gap = gaps.of_writes("db", Store("other", False, data), has_image=has_image)
     assert gap.as_untested(()).blocks == blocks
 
 

@@ -1,0 +1,151 @@
+"""Projects as people write them: where the load must go, where the data lies, and what the audit must not cause."""
+
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.helpers.blackstart import wait_until
+from tests.helpers.programs import needs
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.docker,
+    pytest.mark.root,
+    pytest.mark.timeout(900),
+    needs("docker-compose"),
+    needs("haproxy"),
+]
+JOURNEY = """write: {post: /notes, text: "{value}"}
+read: {get: /notes, query: {text: "{value}"}}
+"""
+REDIS = {"image": "${REDIS_IMAGE}", "restart": "always"}
+FETCH = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1])"
+
+
+def notes(*volumes, command="", ports=(8000,), **environment):
+    return {
+        "image": "${PYTHON_IMAGE}",
+        "command": f"python3 -u /notes.py {command}",
+        "init": True,
+        "restart": "always",
+        "environment": environment,
+        "ports": list(ports),
+        "volumes": ["./notes.py:/notes.py:ro", *volumes],
+    }
+
+
+def write(project, **services):
+    shutil.copy(Path(__file__).with_name("notes.py"), project.folder)
+    (project.folder / "notes.yaml").write_text(JOURNEY)
+    (project.folder / "compose.yaml").write_text(yaml.safe_dump({"services": services, "volumes": {"data": {}}}))
+    project.blackstart.cwd = project.folder
+
+
+def audit(project, *options, **services):
+    """The exit code, the findings by id, and the whole result."""
+    write(project, **services)
+    code, result = project.blackstart.call("audit", *options, "--json", timeout_s=800)
+    print(project.blackstart.said())
+    return code, {finding["id"]: finding for finding in result.get("findings", ())}, result
+
+
+def test_a_journey_finds_what_sqlite_loses_on_a_volume_that_two_services_share(project):
+    web = notes("data:/data", DATABASE="/data/notes.db", SYNCHRONOUS="OFF")
+    backup = {"image": "${PYTHON_IMAGE}", "command": "sleep 999", "init": True, "volumes": ["data:/data:ro"]}
+    code, found, _ = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes", web=web, backup=backup)
+    assert (code, "synchronous=EXTRA" in found["loss:web"]["remedy"]) == (1, True)
+
+
+def test_data_that_is_safe_is_called_so(project):
+    web = notes("data:/data", DATABASE="/data/notes.db")
+    only = "--only=recreate,power-off:web:writes,and-restart"
+    code, _, result = audit(project, "--journey=notes.yaml", only, web=web)
+    assert (code, "of the journeys outlasted 3 power cuts of web" in result["headline"]) == (0, True)
+    assert [outcome["intact"] for outcome in result["experiments"]] == [[], *[["/data/notes.db"]] * 2]
+
+
+def test_data_outside_the_declared_volumes_is_found_with_the_power_cut_that_it_would_survive(project):
+    postgres = {"image": "${POSTGRES_IMAGE}", "environment": {"POSTGRES_PASSWORD": "unused"}}
+    services = {
+        "misplaced": postgres | {"volumes": ["./elsewhere:/var/lib/postgres"]},
+        "placed": postgres | {"volumes": ["data:/var/lib/postgresql/data"]},
+        "web": notes(DATABASE="/notes.db"),
+    }
+    code, found, result = audit(project, "--only=power-off:misplaced:writes", **services)
+    assert (code, list(found)) == (1, ["ephemeral:misplaced", "ephemeral:web"])
+    assert found["ephemeral:misplaced"]["remedy"] == "Mount a named volume at /var/lib/postgresql/data."
+    assert result["experiments"][0]["kept"] == ["placed"]
+
+
+def test_a_queue_is_no_cache_and_its_worker_must_take_jobs_again(project):
+    services = {
+        "web": notes(),
+        "worker": notes(command="worker", ports=()),
+        "redis": REDIS | {"volumes": ["data:/data"]},
+    }
+    only = "--only=restart:redis,power-off:redis:writes"
+    code, found, _ = audit(project, "--url=/enqueue", only, "--recovery=15", **services)
+    assert (code, list(found)) == (1, ["loss:redis", "down:worker:after:redis"])
+    assert "the consumer gives up" in found["down:worker:after:redis"]["log"]
+
+
+def test_the_load_goes_where_a_proxy_that_is_left_out_would_send_it_and_follows_the_redirect(project):
+    labels = {"traefik.http.routers.web.rule": "Host(`notes.example.com`)"}
+    services = {
+        "proxy": {"image": "traefik", "ports": ["80:80"], "volumes": ["/var/run/docker.sock:/var/run/docker.sock"]},
+        "web": notes(ports=(), FRONT="/login") | {"labels": labels},
+        "redis": REDIS,
+    }
+    code, found, result = audit(project, "--only=pause:redis", **services)
+    assert (code, list(found), found["hang:redis"]["affected"]) == (1, ["hang:redis"], ["GET /login"])
+    assert [(link["use"], link["by"]) for link in result["links"]] == [("load", ["GET /login"])]
+
+
+def test_a_health_check_that_blocks_the_only_worker_is_not_run_during_a_fault(project):
+    """Its command hides the URL, so the load does not request that either."""
+    check = {"test": ["CMD", "python3", "-c", FETCH.replace("sys.argv[1]", "'http://localhost:8000' '/ready'")]}
+    web = notes() | {"healthcheck": check | {"interval": "10m"}, "depends_on": ["redis"]}
+    code, found, result = audit(project, "--only=pause:redis", web=web, redis=REDIS)
+    assert (code, found, list(result["routes"])) == (3, {}, ["GET /", "GET /about"])
+    assert "[untested:link:web:redis]" in result["headline"]
+
+
+def test_the_url_of_a_health_check_reaches_the_store_and_is_alone_in_its_finding(project):
+    check = {"test": ["CMD", "python3", "-c", FETCH, "http://localhost:8000/ready"], "interval": "10m"}
+    code, found, _ = audit(project, "--only=pause:redis", web=notes() | {"healthcheck": check}, redis=REDIS)
+    assert (code, found["hang:redis"]["affected"]) == (1, ["GET /ready"])
+
+
+def test_a_baseline_that_fails_is_explained_in_the_summary(project):
+    (project.folder / "locustfile.py").write_text("""from locust import HttpUser, constant, task
+class Writer(HttpUser):
+    wait_time = constant(1)
+    @task
+    def write(self):
+        self.client.put("/notes")
+""")
+    write(project, web=notes())
+    assert project.blackstart.start("audit", "--locustfile=locustfile.py", "--out=out").wait() == 3
+    (summary,) = project.folder.glob("out/*/summary.md")
+    for text in (summary.read_text(), project.blackstart.said()):
+        assert all(part in text for part in ("even without a fault", "Unsupported method", "PUT /notes", "/nodes"))
+
+
+def test_a_budget_names_what_it_leaves(project):
+    code, _, result = audit(project, "--budget=10s", web=notes())
+    (left,) = [gap["why"] for gap in result["untested"]]
+    assert (code, left) == (0, "--budget leaves out 3 experiments: crash:web, restart:web and pause:web")
+
+
+def test_an_interruption_ends_all_copies_and_keeps_the_report(project):
+    write(project, web=notes(), redis=REDIS)
+    process = project.blackstart.start("audit", "--copies=2", "--only=crash,pause,restart", "--out=out")
+    wait_until(lambda: "[3 of 6" in project.blackstart.said(), 300, project.blackstart.said)
+    process.send_signal(signal.SIGINT)
+    assert process.wait() == 3, project.blackstart.said()
+    assert project.blackstart.said().count("removing the private copy") == 2
+    assert not list(project.blackstart.home.glob("state/blackstart/*/bs*"))
+    assert any(project.folder.glob("out/*/report.html"))

@@ -1,0 +1,116 @@
+"""How a series is shared out among copies, within the machine's means and the user's time."""
+
+import math
+import threading
+import time
+from contextlib import contextmanager
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart.errors import Deviation
+from chaos.audit import copies
+from chaos.audit.copies import Copies, Queue, copies_for
+from chaos.audit.turns import Turns
+from chaos.engine.stop import StopRequest, thread_crashes
+from tests.helpers.blackstart import wait_until
+
+GIB = 1 << 30
+
+
+@pytest.mark.parametrize(
+    ("experiments", "cores", "memory", "free_cores", "fitting"),
+    [(30, 0.2, GIB, 2, 3), (30, 1.2, GIB, 2, 1), (30, 0.2, 5 * GIB, 16, 2), (5, 0.1, GIB, 16, 1), (30, 0.1, 0, 64, 4)],
+)
+def test_copies_fit_the_processors_the_memory_and_the_work(experiments, cores, memory, free_cores, fitting):
+    assert copies_for(experiments, cores, memory, free_cores, 16 * GIB) == fitting
+
+
+def test_a_budget_keeps_the_order_and_always_allows_one_experiment():
+    queue = Queue([1000, 1, 1000, 1], float, time.monotonic() + 500)
+    assert (list(iter(queue.take, None)), queue.left) == ([1000, 1], [1000, 1])
+
+
+def test_a_copy_that_is_alone_waits_for_the_others_and_keeps_later_ones_out():
+    turns, order = Turns(), []
+
+    def play(name, alone):
+        with turns.take(alone=alone):
+            order.append(name)
+
+    alone, later = (threading.Thread(target=play, args=args) for args in (("alone", True), ("later", False)))
+    with turns.take():
+        alone.start()
+        wait_until(lambda: turns._wanting_quiet, 10)
+        later.start()
+        order.append("first")
+    alone.join()
+    later.join()
+    assert order == ["first", "alone", "later"]
+
+
+def play(monkeypatch, examine, starts=lambda sandbox: None):
+    """Six experiments on up to two copies. Returns the copies, and the stops of those that were removed."""
+    removed = []
+
+    def runner(sandbox, *_):
+        return SimpleNamespace(
+            sandbox=sandbox, directory=None, timeout_s=0, layout=None, restart=lambda: starts(sandbox)
+        )
+
+    @contextmanager
+    def new_copy(stop):
+        try:
+            yield SimpleNamespace(stop=stop)
+        finally:
+            removed.append(stop)
+
+    def new_auditor(runner, _):
+        return SimpleNamespace(repair=lambda: None, examine=lambda experiment: examine(experiment, runner.sandbox.stop))
+
+    monkeypatch.setattr(copies, "Runner", runner)
+    first = runner(SimpleNamespace(stop=StopRequest(), say=print))
+    all_copies = Copies(first, Queue(range(6), float, math.inf), new_copy, new_auditor, print)
+    all_copies.play(2)
+    return all_copies, removed
+
+
+def test_each_experiment_is_played_once_and_two_at_a_time(monkeypatch):
+    together, played = threading.Barrier(2, timeout=30), []
+    all_copies, removed = play(monkeypatch, lambda experiment, _: (together.wait(), played.append(experiment)))
+    assert (sorted(played), all_copies.used, len(removed)) == ([*range(6)], 2, 1)
+
+
+def test_a_copy_that_is_not_ready_in_time_is_given_up(monkeypatch):
+    def never_ready(sandbox):
+        assert sandbox.stop.wait(30)
+        raise Deviation("stopped")
+
+    all_copies, _ = play(monkeypatch, lambda *_: None, never_ready)
+    assert (all_copies.queue.left, all_copies.used) == ([], 1)
+
+
+def test_an_error_on_one_copy_stops_the_other(monkeypatch):
+    together = threading.Barrier(2, timeout=30)
+
+    def examine(experiment, stop):
+        together.wait()
+        if experiment == 0:
+            raise Deviation("it does not start again")
+        assert stop.wait(30)
+
+    with pytest.raises(Deviation, match="does not start again"):
+        play(monkeypatch, examine)
+
+
+def test_runs_side_by_side_stay_supervised_until_each_has_ended(monkeypatch):
+    monkeypatch.setattr(threading, "excepthook", quiet := lambda crash: None)
+    first, second = StopRequest(), StopRequest()
+    supervision = thread_crashes(first)
+    supervision.__enter__()
+    with thread_crashes(second):
+        supervision.__exit__(None, None, None)
+        thread = threading.Thread(target=lambda: 1 / 0)
+        thread.start()
+        thread.join()
+    assert (first.requested, second.ended, threading.excepthook) == (False, "error", quiet)

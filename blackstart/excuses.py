@@ -111,9 +111,9 @@ class Excuse(Enum):
         "Lost writes, or a service or route that stayed down, which are findings if seen once.",
     )
     SIDE_BY_SIDE = (
-        "What a play shows beside other copies does not count if it is slowness or the processors were all in use; the "
-        "experiment is played again alone.",
-        "Lost, duplicated or damaged data, and whatever the play that runs alone shows.",
+        "Slowness beside other copies does not count if it is gone when the experiment is played alone; nor do a hang "
+        "or errors without a cache while the processors were all in use.",
+        "Damage to data, or a service that has exited. Any other failure to recover is then untested.",
     )
     RATE_LIMIT = (
         "If the application turns the load away with 429 or refuses its login, the play is repeated on a new copy.",
@@ -121,15 +121,16 @@ class Excuse(Enum):
     )
     DISPOSABLE_FILES = (
         "Logs, caches, static and temporary files may lie outside a volume, and need no journey to judge their loss.",
-        "A SQLite database, even in a temporary directory, unless its path calls it a cache.",
+        "A SQLite database, even in `/tmp`; uploads; a volume for data that has only logs so far.",
     )
     FINISHED_JOB = (
         "A service that exits with 0 is a job that is done, and gets no experiments.",
         "A service that publishes a port.",
     )
     POOLER = (
-        "A service that answers like a data store, but has neither its image nor a volume, holds no data to lose.",
-        "One with a store's image or a volume, even if Blackstart has no client for it.",
+        "A service that answers like a data store, calls another, and has neither a store's image nor a volume, "
+        "holds no data to lose.",
+        "One with a store's image or a volume, or one that calls no other store.",
     )
 
     # Sweeps.

@@ -3,7 +3,6 @@ will start again."""
 
 from __future__ import annotations
 
-import math
 import threading
 import time
 from collections.abc import Callable
@@ -31,7 +30,6 @@ class Aftermath:
         self._workers = Workers(sandbox, layout)
         self._idle = layout.consumers | layout.pollers
         self._working_since_s: dict[Link, float] = {}
-        self._last_seen_s: dict[Link, float] = {}
         self._is_final = self._is_abandoned = False
         self._began_s = self._watched_s = 0.0
         self._game_over = threading.Event()
@@ -74,16 +72,13 @@ class Aftermath:
         if not self._idle:
             return waited_s < self._recovery_s and not self._game_over.is_set()
         # A worker that has come back just in time gets the time to show that it stays.
-        is_back = all(link in self._last_seen_s for link in self._idle)
+        is_back = all(link in self._working_since_s for link in self._idle)
         return waited_s < self._recovery_s + (LOOKS_MAX * LOOK_S if is_back else 0.0)
 
     def _note(self, working: set[Link]) -> None:
         now_s = self._watched_s
         for link in working:
-            if now_s > self._last_seen_s.get(link, -math.inf) + LOOKS_MAX * LOOK_S + POLL_S:
-                self._working_since_s[link] = now_s
-            self._last_seen_s[link] = now_s
-            if now_s >= self._working_since_s[link] + STEADY_S:
+            if now_s >= self._working_since_s.setdefault(link, now_s) + STEADY_S:
                 self._idle.remove(link)
 
     def _exited(self) -> set[str]:

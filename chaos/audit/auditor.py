@@ -16,7 +16,7 @@ from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import Record, records_of
+from chaos.audit.sightings import FACTS, Record, records_of
 from chaos.audit.turns import Turns
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -152,13 +152,21 @@ class Auditor:
             return analysis
         suspects = [record.best.suspect for record in self._new_suspects([analysis])]
         kinds = {suspect.kind for suspect in suspects}
-        if not kinds or not kinds.isdisjoint(OF_DATA) or (kinds.isdisjoint(TIMED) and not analysis.seen.crowded):
+        is_fact = analysis.seen.is_final or not kinds.isdisjoint(OF_DATA)
+        may_be_a_neighbours = analysis.seen.crowded or not kinds.isdisjoint(TIMED)
+        if not kinds or is_fact or not may_be_a_neighbours:
             return analysis
         self._alone = True
         self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
         again = self._play_once(experiment, recovery_s, after_s)
         repeated = {suspect.id for suspect in again.suspects}
-        again.excused += [Excuse.SIDE_BY_SIDE.of(suspect.what) for suspect in suspects if suspect.id not in repeated]
+        for suspect in suspects:
+            if suspect.id in repeated:
+                continue
+            again.excused.append(Excuse.SIDE_BY_SIDE.of(suspect.what))
+            if suspect.kind in FACTS and suspect.conclusive:
+                why = f"seen only beside other copies, which kept the processors busy: {suspect.what}"
+                again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
         return again
 
     def _play_once(self, experiment: Experiment, recovery_s: float, after_s: float) -> Analysis:

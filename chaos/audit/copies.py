@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from blackstart.errors import BlackstartError, Interrupted
+from blackstart.errors import Interrupted
 from chaos.audit.auditor import Auditor
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.playbooks import duration_s
@@ -130,9 +130,9 @@ class Copies:
                     runner = Runner(copy.enter_context(self.new_copy(stop)), self.first.directory, self.first.timeout_s)
                     runner.layout = self.first.layout
                     runner.restart()
-            except BlackstartError as error:
+            except Exception as error:  # such as a lack of loop devices or networks, which one copy may not meet
                 if not stop.requested:
-                    self.first.sandbox.say(f"going on with one copy less: {error.message}")
+                    self.first.sandbox.say(f"going on with one copy less: {error}")
                 return
             finally:
                 self._starting.discard(stop)

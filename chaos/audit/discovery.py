@@ -117,6 +117,7 @@ class Discovery:
         trials = Trials(self._sandbox, partial(orders_for, self._sandbox, traffic))
         if traffic.journeys:
             traffic = trials.proven(traffic, self.gaps)
+            finder.follow_entries()  # a journey's setup may have done what the front page has asked for
         ports_in_use = {
             port: (name, inside) for port, (name, inside) in traffic.ports.items() if name in layout.services
         }
@@ -125,7 +126,7 @@ class Discovery:
         if len(layout.services) > 1:
             reach.measure_idle()
         layout.idle = reach.idle
-        self._choose_routes(finder.candidates, reach, self._measure_journeys(trials, reach))
+        self._choose_routes([*finder.entries, *finder.candidates], reach, self._measure_journeys(trials, reach))
 
     def _measure_journeys(self, trials: Trials, reach: Reach) -> float:
         """Returns the time that one write of each takes."""
@@ -231,8 +232,9 @@ class Discovery:
         workers = {worker for worker, _ in layout.consumers | layout.pollers}
         for name, service in layout.services.items():
             has_image = bool(self._sandbox.kind_by_image(name))
+            is_pooler = layout.is_pooler(name) and not has_image
             if service.store is not None and not gaps.are_counted(name, layout):
-                self.gaps.append(gaps.of_writes(name, service.store, has_image=has_image))
+                self.gaps.append(gaps.of_writes(name, service.store, is_pooler=is_pooler))
             if not (service.port or service.has_health_check or has_image or name in workers):
                 self.gaps.append(gaps.of_health(name))
         self.gaps += gaps.of_load(layout, declared_links(self._sandbox.project))

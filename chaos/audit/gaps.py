@@ -46,7 +46,7 @@ def _on_process(name: str) -> list[Experiment]:
     return [Experiment("crash", name), Experiment("pause", name), Experiment("restart", name)]
 
 
-def of_writes(name: str, store: Store, *, has_image: bool) -> Gap:
+def of_writes(name: str, store: Store, *, is_pooler: bool) -> Gap:
     """The gap of a store whose lost writes cannot be counted."""
     why = f"{store.why_no_client}; give a --journey that writes to it"
     if not store.data:
@@ -54,7 +54,7 @@ def of_writes(name: str, store: Store, *, has_image: bool) -> Gap:
     gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name))
     if store.cache:
         return gap._replace(excuse=Excuse.CACHE.of(f"lost writes of {name} are not counted"))
-    if not store.data and not has_image:
+    if is_pooler:
         return gap._replace(excuse=Excuse.POOLER.of(f"{name} is taken for a pooler or proxy, without data"))
     return gap
 
@@ -91,9 +91,9 @@ def of_disposable_volume(name: str, path: str) -> Gap:
     return Gap(f"volume:{name}:{path}", why, excuse=Excuse.DISPOSABLE_FILES.of(why))
 
 
-def of_unwritten_volume(name: str, path: str, *, has_journeys: bool) -> Gap:
-    why = f"{name} writes nothing to {path} under this load; give a --journey that makes it"
-    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=has_journeys)
+def of_unwritten_volume(name: str, path: str, *, is_optional: bool) -> Gap:
+    why = f"{name} writes no data to {path} under this load; give a --journey that makes it"
+    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=is_optional)
 
 
 def of_volume_without_disk(name: str, path: str) -> Gap:

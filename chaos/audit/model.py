@@ -62,6 +62,8 @@ class Service:
     store: Store | None = None
     volumes: tuple[Volume, ...] = ()
     """Other than the store's ``data``."""
+    jobs: tuple[str, ...] = ()
+    """The services that have finished, and whose containers still have one of its volumes."""
     log_files: tuple[str, ...] = ()
     usual_lines: frozenset[str] = frozenset()
     """The shapes of the alarming lines that it prints even without a fault."""
@@ -152,6 +154,12 @@ class Layout:
         """Whether a service is a store whose lost writes a shipped client can count."""
         store = self.store_of(service)
         return store is not None and store.settings is not None and bool(store.data)
+
+    def is_pooler(self, service: str) -> bool:
+        """Whether a service that answers like a store only passes requests on to one."""
+        store = self.store_of(service)
+        calls_a_store = any(caller == service and self.store_of(name) for caller, name in self.links)
+        return store is not None and not store.data and calls_a_store
 
     def routes_over(self, link: Link) -> list[str]:
         return [route for route, links in self.links_of_route.items() if link in links]

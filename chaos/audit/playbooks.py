@@ -11,7 +11,7 @@ import yaml
 from chaos.audit.analysis import can_hang, is_cache_outage
 from chaos.audit.data.stores import client_of
 from chaos.audit.load.choosing import WRITE_RATE_MAX
-from chaos.audit.model import Layout, Volume, role_of
+from chaos.audit.model import Layout, Service, Volume, role_of
 from chaos.audit.routes import slow_above_s
 from chaos.audit.series import RECREATE, Experiment, tiers
 from chaos.engine.records import written
@@ -43,7 +43,7 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
         return _store_target_file(experiment.service, layout)
     nodes = {role_of(name): _node(name, layout) for name in layout.services}
     if disk := experiment.disk(layout):
-        nodes[role_of(experiment.service)] |= _on_disk(disk)
+        nodes[role_of(experiment.service)] |= _on_disk(disk, layout.services[experiment.service])
         for name in disk.sharers:
             nodes[role_of(name)]["data"] = NO_DATA
     document: Document = {"nodes": nodes}
@@ -61,9 +61,9 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
     return document
 
 
-def _on_disk(disk: Volume) -> Document:
-    if disk.sharers:
-        return {"data": disk.path, "data-shared-with": list(disk.sharers)}
+def _on_disk(disk: Volume, service: Service) -> Document:
+    if sharers := [*disk.sharers, *service.jobs]:
+        return {"data": disk.path, "data-shared-with": sharers}
     return {"data": disk.path}
 
 
@@ -88,7 +88,7 @@ def _node(name: str, layout: Layout) -> Document:
         node["health"] = {"tcp": service.port}
     disks = service.disks()
     if disks and not disks[0].sharers:
-        node["data"] = disks[0].path
+        node |= _on_disk(disks[0], service)
     return node
 
 

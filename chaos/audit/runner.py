@@ -7,8 +7,11 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
+
+from msgspec import structs
 
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError, Interrupted
@@ -16,10 +19,12 @@ from blackstart.nodes import select
 from chaos.audit import playbooks
 from chaos.audit.aftermath import Aftermath
 from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.data.files import databases_in
 from chaos.audit.data.integrity import Unchecked, damage_in
 from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.recreation import Recreation
-from chaos.audit.data.workers import LOOKS_MAX, Workers
+from chaos.audit.data.volumes import DATABASES_MAX
+from chaos.audit.data.workers import Workers
 from chaos.audit.load.requesting import await_load, errors_at
 from chaos.audit.model import Layout, Link, Traffic, role_of
 from chaos.audit.observing import observe
@@ -34,11 +39,14 @@ from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
-from chaos.systems.external.resolve import prepare_external
+from chaos.systems.external.resolve import ResolvedTargets, prepare_external
 from chaos.systems.external.system import ExternalSystem
 from reports.rundir import Event, RunDir
 
 PROBES = 3
+OLD_RECHECK_S = 2.0
+WORKERS_S = 15.0
+"""A worker that is well asks for a job within so long."""
 
 
 def targets_on(copy_id: str, path: Path) -> file.TargetFile:
@@ -64,6 +72,14 @@ def _refuse_other_hosts(probes: Sequence[Question | None], source: str) -> None:
         if url.hostname != ADDRESS:
             hint = f"Write {ADDRESS} as its host, with the container's own port."
             raise InputError(f"{source}: a probe of {url.netloc} would not reach the copy", hint=hint)
+
+
+def _with_rechecks(prepared: Prepared) -> Prepared:
+    """For the target files of earlier releases, which could count on a health check every two seconds."""
+    assert isinstance(prepared.subject, ResolvedTargets)
+    record = prepared.subject.record
+    members = [structs.replace(node, settings={"recheck": OLD_RECHECK_S, **node.settings}) for node in record.members]
+    return replace(prepared, subject=replace(prepared.subject, record=structs.replace(record, members=tuple(members))))
 
 
 class Runner:
@@ -115,7 +131,7 @@ class Runner:
         # Several times, since each connection of a pool may have to fail once.
         if any(errors_at(self.sandbox, traffic, traffic.urls) for _ in range(PROBES)):
             return False
-        return not self._idle_workers(LOOKS_MAX)
+        return not self._idle_workers(WORKERS_S)
 
     def files(self, experiment: Experiment) -> tuple[Path, Path]:
         """The experiment's playbook and target file."""
@@ -127,6 +143,7 @@ class Runner:
         """Plan a game day on the copy. Returns it with the password for its client. Raises :class:`InputError`."""
         written = targets_on(self.sandbox.id, targets)
         prepared = prepare_external(playbook, targets, values=[f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"])
+        prepared = _with_rechecks(prepared)
         _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
         self.sandbox.sync()
         if written.load is None:
@@ -150,17 +167,18 @@ class Runner:
         self.sandbox.sleep(0)
         is_first, self._is_fresh = self._is_fresh, False
         # Or this fault would be blamed for what an earlier one has done.
-        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(LOOKS_MAX)):
+        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(WORKERS_S)):
             worker, queue = min(idle)
             return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
         self._log_files = LogFiles(self.sandbox, self.layout)
+        databases = self._databases_struck_by(experiment)
         if experiment == RECREATE:
             seen = Recreation(self.sandbox, self.layout, self._waves).play()
         else:
             seen = self._play_game_day(experiment, recovery_s, after_s)
         seen.is_first = is_first
         if not seen.trouble:
-            self._check_databases(experiment, seen)
+            self._check_databases(experiment, databases, seen)
         return seen
 
     def add_log_files(self, seen: Observation) -> None:
@@ -195,9 +213,16 @@ class Runner:
         seen.rates = listener.rates()
         return seen
 
-    def _check_databases(self, experiment: Experiment, seen: Observation) -> None:
-        disk = experiment.disk(self.layout)
-        for path in disk.databases if disk else ():
+    def _databases_struck_by(self, experiment: Experiment) -> list[str]:
+        """Those that this copy has now. Their names may differ from copy to copy."""
+        disk, running = experiment.disk(self.layout), self.sandbox.running()
+        if disk is None or not disk.databases or experiment.service not in running:
+            return []
+        found = databases_in(self.sandbox, running[experiment.service][0])
+        return sorted(file.path for file in found if file.place == disk.path)[:DATABASES_MAX]
+
+    def _check_databases(self, experiment: Experiment, databases: Sequence[str], seen: Observation) -> None:
+        for path in databases:
             container = self.sandbox.containers()[experiment.service][0]["Id"]
             try:
                 if damage := damage_in(self.sandbox.api, container, path):

@@ -21,7 +21,7 @@ def boot_mark(copy_id: str) -> str:
     return f"/dev/shm/blackstart-{copy_id}"
 
 
-def _tagged(image: str) -> str:
+def tagged(image: str) -> str:
     has_tag = ":" in image.rpartition("/")[2]  # before the last slash, a colon belongs to the registry's port
     return image if has_tag else f"{image}:latest"
 
@@ -47,9 +47,9 @@ class Copy:
         services = self.project.services
         if "build" in services[name]:
             return name
-        image = _tagged(services[name].get("image", ""))
+        image = tagged(services[name].get("image", ""))
         for other, service in services.items():
-            if "build" in service and _tagged(service.get("image", "")) == image:
+            if "build" in service and tagged(service.get("image", "")) == image:
                 return other
         return None
 

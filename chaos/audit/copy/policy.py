@@ -5,6 +5,7 @@ A key is kept only if it cannot reach anything outside the container, whatever i
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any, NamedTuple
@@ -84,11 +85,17 @@ def without(service: Service, settings: Sequence[Unsafe]) -> Service:
             continue
         if item is None:
             del service[key]
+        elif key == "deploy":  # its limits stay
+            service[key] = service[key] | {"resources": _without_key(service[key]["resources"], item)}
         elif isinstance(service[key], list):
             service[key] = [entry for entry in service[key] if entry != item]
         else:
-            service[key] = {name: value for name, value in service[key].items() if name != item}
+            service[key] = _without_key(service[key], item)
     return service
+
+
+def _without_key(mapping: Mapping[str, Any], key: object) -> dict[str, Any]:
+    return {name: value for name, value in mapping.items() if name != key}
 
 
 def _is_extension(key: str) -> bool:
@@ -103,11 +110,19 @@ def _unknown_keys(service: Service) -> Iterator[Unsafe]:
         if not value or value in HARMLESS.get(key, ()):
             continue
         text = f"{key}: {value}" if isinstance(value, str) else key
-        # Without another's volumes, its data would seem to lie in its container.
-        yield Unsafe(text) if key == "volumes_from" else Unsafe(text, key)
+        yield Unsafe(text) if _is_essential(key, value) else Unsafe(text, key)
     for key in service.get("build", {}):
         if key not in BUILD_KEPT | BUILD_LEFT_OUT and not _is_extension(key):
             yield Unsafe(f"build.{key}", "build", key)
+
+
+def _is_essential(key: str, value: object) -> bool:
+    """Whether a service would mean something else without a setting, or be less confined."""
+    if key == "network_mode":
+        return value == "none"
+    if key == "runtime":
+        return re.search("runsc|gvisor|kata|sysbox", str(value)) is not None
+    return key == "volumes_from"  # its data would seem to lie in its container
 
 
 def _privileges(service: Service) -> Iterator[Unsafe]:
@@ -115,11 +130,13 @@ def _privileges(service: Service) -> Iterator[Unsafe]:
         if capability.upper().removeprefix("CAP_") not in CAPABILITIES:
             yield Unsafe(f"cap_add: {capability}", "cap_add", capability)
     for option in service.get("security_opt", ()):
-        if not option.startswith("no-new-priv"):  # the only one that cannot grant a right
+        if option.endswith(("unconfined", "disable")):
             yield Unsafe(f"security_opt: {option}", "security_opt", option)
+        elif not option.startswith("no-new-priv"):  # a profile of the user's may grant rights, or withhold them
+            yield Unsafe(f"security_opt: {option}")
     resources = (service.get("deploy") or {}).get("resources", {})
     if resources.get("reservations", {}).get("devices"):
-        yield Unsafe("deploy.resources.reservations.devices", "deploy", "resources")
+        yield Unsafe("deploy.resources.reservations.devices", "deploy", "reservations")
 
 
 def unsafe_mounts(service: Service) -> Iterator[Unsafe]:

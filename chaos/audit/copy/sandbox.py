@@ -32,7 +32,7 @@ from chaos.machines import state_dir
 from chaos.machines.agent.host import Host
 from chaos.machines.docker import engine
 from chaos.machines.docker.commands import begin_command
-from chaos.machines.docker.containers import LOG_LINES, networks_of
+from chaos.machines.docker.containers import LOG_LINES, mounts_of, networks_of
 from chaos.machines.docker.health import OnDemandCheck
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
@@ -307,7 +307,7 @@ class Sandbox:
         for service, (container, *_) in self.containers().items():
             if not container["State"]["Pid"]:
                 continue
-            for path in self.storage.disks_of(service):
+            for path in set(self.storage.disks_of(service)).intersection(mount_points(container)):
                 self.host.call("sync_volume", path=root_of(container) + path)
 
     def services_by_address(self) -> dict[str, str]:
@@ -361,3 +361,12 @@ def address_of(container: Inspected) -> str:
 def root_of(container: Inspected) -> str:
     """The path by which the privileged agent sees the files of a running container."""
     return f"/proc/{container['State']['Pid']}/root"
+
+
+def mount_points(container: Inspected) -> list[str]:
+    """Those of a running container's mounts that can be reached below :func:`root_of`.
+
+    A path through a link, such as /var/run, would lead the agent to the host's directory instead.
+    """
+    real = {mount.point for mount in mounts_of(container["State"]["Pid"])}
+    return sorted(mount["Destination"] for mount in container["Mounts"] if mount["Destination"] in real)

@@ -8,12 +8,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from chaos.audit.copy import policy
+from chaos.audit.copy.document import tagged
 from chaos.audit.copy.project import Project, Service, dependencies
 from chaos.audit.data.stores import image_name, kind_by_image
 from reports.phrases import shortened
 
-NEED_THE_SOCKET = re.compile("traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle")
+NEED_THE_SOCKET = re.compile("traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle|portainer")
 """The services and images that have nothing to do without the Docker socket, if they mount it."""
+TESTS = re.compile("test|e2e|cypress|playwright|selenium", re.IGNORECASE)
 
 
 class LeftOut(NamedTuple):
@@ -45,7 +47,19 @@ def trimmed(project: Project) -> tuple[Project, list[LeftOut]]:
             services[name] = policy.without(service, unsafe[name])
         if unsafe[name]:
             left_out.append(LeftOut(name, [setting.text for setting in unsafe[name]], is_whole=name not in needed))
+    for name in project.services.keys() - needed:
+        _hand_over_build(policy.without(project.services[name], unsafe[name]), services)
     return replace(project, document={**project.document, "services": services}), left_out
+
+
+def _hand_over_build(builder: Service, services: dict[str, Service]) -> None:
+    """Let another service build the image of one that is left out, or the copy would pull whatever has that name."""
+    if "build" not in builder or "image" not in builder:
+        return
+    for name, service in services.items():
+        if "build" not in service and tagged(service.get("image", "")) == tagged(builder["image"]):
+            services[name] = service | {"build": builder["build"]}
+            return
 
 
 def _needed(project: Project, safe: Collection[str]) -> set[str]:
@@ -71,9 +85,14 @@ def _is_part_of_the_application(project: Project, name: str) -> bool:
         return True
     if any(_is_store(project.services.get(other, {})) for other in dependencies(service)):
         return True
-    if _has_socket(service):
-        return False  # a tool for Docker, whatever port and volume it has
-    return bool(service.get("ports")) or _has_data(service)
+    if "build" in service and not TESTS.search(name):
+        return True
+    if _has_socket(service):  # most are tools for Docker, which have one or the other
+        return bool(service.get("ports")) and _has_data(service)
+    is_on_the_hosts_ports = service.get("network_mode") == "host" and not (
+        service.get("privileged") or service.get("pid")
+    )
+    return bool(service.get("ports")) or is_on_the_hosts_ports or _has_data(service)
 
 
 def _is_store(service: Service) -> bool:

@@ -12,12 +12,13 @@ from typing import Any, NamedTuple
 
 import docker.errors
 
-from chaos.audit.copy.sandbox import Sandbox, root_of
+from chaos.audit.copy.sandbox import Sandbox, mount_points, root_of
 from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected
 
 FILES_MAX = 10_000
 """For each place. A few of each kind tell as much as all."""
+EVER = 1.0
 LAYER = ""
 """The place of the files that lie in the container itself."""
 DISPOSABLE = re.compile(
@@ -25,7 +26,12 @@ DISPOSABLE = re.compile(
     re.IGNORECASE,
 )
 """The paths of logs, caches and what else an application makes again, or can do without."""
-CACHE = re.compile(r"cache|celerybeat|\.pki/", re.IGNORECASE)
+PRECIOUS = re.compile(r"/(uploads?|media|attachments?)/", re.IGNORECASE)
+"""Users' files, even below a directory of static ones."""
+DATA = re.compile(r"/\.?(data|db|database|storage|uploads?|media|attachments?|files)/|\.(db|bolt|dat)$", re.IGNORECASE)
+"""The paths that are named like data."""
+SCRATCH = re.compile(r"cache|celerybeat|\.pki/|^/tmp/.+/|/(tests?|fixtures)/", re.IGNORECASE)
+"""The paths of SQLite databases that are nobody's data, such as the profile of a browser that renders pages."""
 
 
 class File(NamedTuple):
@@ -40,8 +46,13 @@ class File(NamedTuple):
     def is_data(self) -> bool:
         """Whether somebody may miss it."""
         if self.is_sqlite:  # also in /tmp, which is where a database goes when nobody has thought about it
-            return CACHE.search(self.path) is None
-        return DISPOSABLE.search(self.path) is None
+            return SCRATCH.search(self.path) is None
+        return not is_disposable(self.path)
+
+
+def is_disposable(path: str) -> bool:
+    """A directory's path ends with a slash."""
+    return DISPOSABLE.search(path) is not None and PRECIOUS.search(path) is None
 
 
 def written_files(
@@ -50,7 +61,7 @@ def written_files(
     """What a running container has written since a time, or since it was created."""
     since_wall_s = since_wall_s or datetime.fromisoformat(container["Created"]).timestamp()
     mounts = {mount["Destination"]: mount for mount in container["Mounts"]}
-    places = [path for path, mount in mounts.items() if mount["RW"] and mount["Type"] != "tmpfs"]
+    places = [path for path in mount_points(container) if mounts[path]["RW"] and mounts[path]["Type"] != "tmpfs"]
     # Docker mounts these as well.
     elsewhere = {*mounts, "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
     files = []
@@ -67,6 +78,12 @@ def written_files(
             if path == place or path not in elsewhere:
                 files.append(File(path, place, size, is_sqlite))
     return files
+
+
+def databases_in(sandbox: Sandbox, container: Inspected) -> list[File]:
+    """The SQLite files with data in a running container's volumes, however old."""
+    files = written_files(sandbox, container, since_wall_s=EVER, layer=False)
+    return [file for file in files if file.is_sqlite and file.is_data]
 
 
 def declared_places(sandbox: Sandbox, service: str) -> set[str]:

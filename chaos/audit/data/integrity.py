@@ -26,7 +26,7 @@ def damage_in(api: Any, container: str, path: str) -> str:
             copy = Path(directory, "database")
             versions = _fetch(api, container, path, copy)
             if not copy.exists():
-                return "it is gone"
+                raise Unchecked("it is gone")  # the application may have removed it
             damage = check(copy)
             # A copy that was made during a write may be torn, but an intact one proves enough.
             if not damage or versions == _fetch(api, container, path, Path(directory, "again")):

@@ -13,7 +13,7 @@ from functools import partial
 
 from blackstart.errors import Deviation
 from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.data.files import File, declared_places, written_files
+from chaos.audit.data.files import DATA, File, declared_places, written_files
 from chaos.audit.data.store_discovery import connect, has_mark, write_mark
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load, errors_at, orders_for
@@ -94,14 +94,16 @@ class Recreation:
                 continue
             declared = declared_places(self._sandbox, name)
             files = written_files(self._sandbox, container, since_wall_s)
-            if outside := [file for file in files if file.is_data and file.place not in declared]:
+            if not writes:  # nothing may have asked it to write to what it has made for its data
+                files += [file for file in written_files(self._sandbox, container) if DATA.search(file.path)]
+            if outside := [file for file in dict.fromkeys(files) if file.is_data and file.place not in declared]:
                 changed[name] = outside
         return writes, changed
 
     def _judge_stores(self) -> None:
         for name, store in self._stores.items():
-            if not store.data and not self._sandbox.kind_by_image(name):
-                continue  # a pooler has what its database has
+            if self._layout.is_pooler(name):
+                continue  # it has what its database has
             if self._has_mark(name, store):
                 self._seen.kept.append(name)
             else:
@@ -140,6 +142,9 @@ class Recreation:
             return
         if not lost:
             self._seen.kept.append("the journeys")
+            # What the user has named is safe, so another database may be one that is made again at each start.
+            for name in [name for name in self._seen.vanished if self._layout.store_of(name) is None]:
+                self._seen.doubts[f"ephemeral:{name}"] = f"{name}: {self._seen.vanished.pop(name)}"
             return
         what = f"{lost} of {counted(writes, 'write')} of the journeys cannot be found"
         for name, files in changed.items():

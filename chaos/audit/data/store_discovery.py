@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import Deviation
-from chaos.audit.copy.sandbox import Sandbox, address_of, root_of
+from chaos.audit.copy.sandbox import Sandbox, address_of, mount_points, root_of
 from chaos.audit.data import stores
 from chaos.audit.data.purposes import CACHE_LABEL, purpose_of
 from chaos.audit.model import Store
@@ -75,16 +75,18 @@ class StoreDiscovery:
 
     def _data(self, directory: str) -> str:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
-        mount_points = [mount["Destination"] for mount in self._container["Mounts"]]
+        destinations = [mount["Destination"] for mount in self._container["Mounts"]]
+        running = self._sandbox.running()
         disks = []
-        for disk in self._sandbox.storage.disks_of(self._service):
+        for disk in set(self._sandbox.storage.disks_of(self._service)).intersection(mount_points(self._container)):
             # A disk fault would miss the data in a mount below the disk.
-            has_mount_below = any(point.startswith(f"{disk}/") for point in mount_points)
-            if not has_mount_below and not self._sandbox.storage.sharers(self._service, disk):
+            has_mount_below = any(point.startswith(f"{disk}/") for point in destinations)
+            is_shared = any(use.service in running for use in self._sandbox.storage.sharers(self._service, disk))
+            if not has_mount_below and not is_shared:
                 disks.append(disk)
         if not directory:
-            return self._fullest(disks)
-        above = filter(PurePosixPath(directory).is_relative_to, mount_points)
+            return self._fullest(sorted(disks))
+        above = filter(PurePosixPath(directory).is_relative_to, destinations)
         innermost = max(above, key=len, default="")
         return innermost if innermost in disks else ""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
@@ -12,10 +12,10 @@ from typing import NamedTuple
 from chaos.audit import gaps
 from chaos.audit.copy.project import replicas
 from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.data.files import File, declared_places, written_files
+from chaos.audit.data.files import DATA, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
 from chaos.audit.gaps import Gap
-from chaos.audit.model import Layout, Store, Volume
+from chaos.audit.model import Layout, Volume
 from chaos.machines.docker.sharing import Inspected
 
 DATABASES_MAX = 20
@@ -60,15 +60,15 @@ class VolumeSurvey:
     def run(self) -> None:
         running = self._sandbox.running()
         undeclared = {}
-        # Of the services that share a volume, its experiments are named after a store, or else after one with a port.
-        for name, service in sorted(
-            self._layout.services.items(), key=lambda item: (not item[1].store, not item[1].port)
-        ):
+        for name in self._in_order_of_claim():
+            service = self._layout.services[name]
+            service = self._layout.services[name] = replace(service, jobs=self._jobs_beside(name))
             if name not in running or (service.store is not None and service.store.cache):
                 continue
             container = running[name][0]
             files = written_files(self._sandbox, container)
-            volumes = tuple(self._volumes(name, container, files))
+            # A database that came with a bind mount is data, also if nothing has written to it yet.
+            volumes = tuple(self._volumes(name, container, {*files, *databases_in(self._sandbox, container)}))
             # A store's *.log may well be its journal.
             logs = () if service.store else tuple(file.path for file in files if file.path.endswith(".log"))
             self._layout.services[name] = replace(service, volumes=volumes, log_files=logs[:LOG_FILES_MAX])
@@ -76,7 +76,17 @@ class VolumeSurvey:
                 undeclared[name] = paths
         self._layout.undeclared = undeclared
 
-    def _volumes(self, name: str, container: Inspected, files: Sequence[File]) -> list[Volume]:
+    def _in_order_of_claim(self) -> list[str]:
+        """The experiments on a shared volume are named after a store, or else after a service with a port."""
+        services = self._layout.services
+        return sorted(services, key=lambda name: (services[name].store is None, not services[name].port))
+
+    def _jobs_beside(self, name: str) -> tuple[str, ...]:
+        storage = self._sandbox.storage
+        sharers = {use.service for path in storage.disks_of(name) for use in storage.sharers(name, path)}
+        return tuple(sorted(sharers - self._layout.services.keys()))
+
+    def _volumes(self, name: str, container: Inspected, files: Collection[File]) -> list[Volume]:
         """The volumes that the service has written to, those with data first."""
         store = self._layout.store_of(name)
         volumes = []
@@ -84,19 +94,26 @@ class VolumeSurvey:
             path = mount["Destination"]
             if not mount["RW"] or (name, path) in self._claimed or (store is not None and path == store.data):
                 continue
-            inside = [file for file in files if file.place == path]
-            if not inside:
-                self._note_unwritten(name, path)
-            elif volume := self._volume(name, container, path, inside):
+            inside = list({file.path: file for file in sorted(files) if file.place == path}.values())
+            if inside and (volume := self._volume(name, container, path, inside)):
                 volumes.append(volume)
+            if not any(file.is_data for file in inside):
+                self._note_without_data(name, path, is_written=bool(inside))
         return sorted(volumes, key=lambda volume: (not volume.databases, not volume.has_data))
 
-    def _note_unwritten(self, name: str, path: str) -> None:
-        """A named volume is there for data, which the load has not made."""
-        for mount in self._sandbox.project.services[name]["volumes"]:
-            if mount["target"] == path and self._layout.store_of(name) is None and _awaits_data(mount):
-                self._claim(name, path)
-                self.gaps.append(gaps.of_unwritten_volume(name, path, has_journeys=bool(self._layout.traffic.journeys)))
+    def _note_without_data(self, name: str, path: str, *, is_written: bool) -> None:
+        """A volume may be there for data that the load has not made."""
+        mounts = [mount for mount in self._sandbox.project.services[name]["volumes"] if mount["target"] == path]
+        if self._layout.store_of(name) is None and _awaits_data(path, *mounts[:1]):
+            self._claim(name, path)
+            self.gaps.append(gaps.of_unwritten_volume(name, path, is_optional=self._may_be_left_out(path)))
+        elif is_written:
+            self.gaps.append(gaps.of_disposable_volume(name, path))
+
+    def _may_be_left_out(self, path: str) -> bool:
+        """The user's journeys say what matters, but not so far as to pass over what is named like data."""
+        traffic = self._layout.traffic
+        return bool(traffic.journeys.keys() - traffic.generated.keys()) and not DATA.search(f"{path}/")
 
     def _claim(self, name: str, path: str) -> list[str]:
         """Take a volume for one service. Returns the other services that keep it mounted."""
@@ -119,8 +136,6 @@ class VolumeSurvey:
         sharers = self._claim(name, path)
         if data and self._layout.store_of(name) is None:  # a store has a gap of its own
             self._note_uncounted(name, path, data)
-        if not data:
-            self.gaps.append(gaps.of_disposable_volume(name, path))
         return Volume(path, tuple(sharers), tuple(intact), has_data=bool(data))
 
     def _note_uncounted(self, name: str, path: str, data: Sequence[File]) -> None:
@@ -128,7 +143,7 @@ class VolumeSurvey:
         if (name, path) in self._by_journeys:
             return
         is_alive = any(file.is_sqlite for file in data) or (name, path) in self._by_load
-        self.gaps.append(gaps.of_volume(name, path, is_optional=bool(self._layout.traffic.journeys) and not is_alive))
+        self.gaps.append(gaps.of_volume(name, path, is_optional=self._may_be_left_out(path) and not is_alive))
 
     def _can_be_checked(self, name: str, container: Inspected, database: str) -> bool:
         try:
@@ -144,27 +159,35 @@ class VolumeSurvey:
         store = self._layout.store_of(name)
         if store is None:
             return [file.path for file in files if file.is_sqlite and file.is_data and file.place not in declared]
-        if not store.data and not self._sandbox.kind_by_image(name):
-            return []  # a pooler
-        directory = _directory_of(store, files)
+        if self._layout.is_pooler(name):
+            return []
+        directory = store.persistence.directory
+        if not directory and not any(file.is_data and file.place in declared for file in files):
+            directory = _fullest_place(files)
         above = filter(PurePosixPath(directory).is_relative_to, (mount["Destination"] for mount in container["Mounts"]))
         if not directory or max(above, key=len, default="") in declared:
             return []
         return [directory]
 
 
-def _awaits_data(mount: dict[str, str]) -> bool:
-    """Whether a mount is a named volume, or a directory of the host that has nothing in it yet."""
-    if mount["type"] != "bind":
-        return bool(mount["source"])
-    source = Path(mount["source"])
-    return not source.exists() or (source.is_dir() and os.access(source, os.R_OK) and not any(source.iterdir()))
+def _awaits_data(path: str, declared: Mapping[str, str] | None = None) -> bool:
+    """Whether a mount is named like data, is a named volume, or is a directory of the host with nothing in it yet."""
+    if is_disposable(f"{path}/"):
+        return False
+    if declared is None or not declared["source"]:
+        return DATA.search(f"{path}/") is not None
+    if declared["type"] != "bind":
+        return declared["type"] == "volume"
+    source = Path(declared["source"])
+    if source.is_file():
+        return False
+    if DATA.search(f"/{source.name}/") or DATA.search(f"{path}/") or not os.access(source, os.R_OK):
+        return True
+    return all(entry.name.startswith(".") for entry in source.iterdir())
 
 
-def _directory_of(store: Store, files: Sequence[File]) -> str:
-    """Where a store keeps its data: where it says, or else where it has written most. Empty if it is not known."""
-    if store.persistence.directory:
-        return store.persistence.directory
+def _fullest_place(files: Sequence[File]) -> str:
+    """The volume or directory to which a store has written most; empty if there is none."""
     sizes: Counter[str] = Counter()
     for file in files:
         if file.is_data:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Collection, Sequence
 
 from chaos.audit import sockets
@@ -41,16 +42,14 @@ class Workers:
         return store is not None and store.is_queue and store.settings is not None
 
     def _steady_consumers_of(self, queue: str) -> set[Link]:
-        """A service with a port must be seen twice: a dashboard, too, waits for an answer now and then."""
-        previous: set[Link] = set()
-        found: set[Link] = set()
-        for _ in range(LOOKS_MAX):
-            seen = self._consumers_of(queue)
-            found |= {link for link in seen if link in previous or not self._layout.services[link[0]].port}
-            if found and seen <= found:
+        """Each must be seen twice: a dashboard, too, waits for an answer now and then."""
+        sightings: Counter[Link] = Counter()
+        for number in range(1, 2 * LOOKS_MAX + 1):
+            sightings.update(self._consumers_of(queue))
+            doubtful = [link for link, count in sightings.items() if count == 1]
+            if not doubtful and (sightings or number == LOOKS_MAX):
                 break
-            previous = seen
-        return found
+        return {link for link, count in sightings.items() if count > 1}
 
     def working(self, links: Collection[Link]) -> set[Link]:
         """Those of the workers, each with its queue, that are seen at work in a look of about a second."""

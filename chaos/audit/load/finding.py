@@ -30,12 +30,15 @@ OF_A_SPECIFICATION_MAX = 12
 
 
 class RouteFinder:
-    """Afterwards ``traffic`` has what the user wants and works, ``candidates`` the routes that may be added to it, and
-    ``gaps`` those that cannot be tested."""
+    """Afterwards ``traffic`` has what the user wants and works, ``entries`` and ``candidates`` the routes that may be
+    added to it, and ``gaps`` those that cannot be tested."""
 
     def __init__(self, sandbox: Sandbox, services: dict[str, Service], wanted: Traffic) -> None:
         self.traffic = wanted
+        self.entries: list[Candidate] = []
         self.candidates: list[Candidate] = []
+        self._starts: list[str] = []
+        """The URLs whose redirects lead to the entries."""
         self.gaps: list[Gap] = []
         self._sandbox = sandbox
         self._services = services
@@ -117,10 +120,13 @@ class RouteFinder:
         self._note_broken(errors, urls)
         working = [url for url in urls if url not in errors]
         self.traffic = replace(self.traffic, urls=tuple(working))
-        browser = self._browser()
-        self.candidates = [
-            Candidate(url, "entry") for url in map(browser.end_of_redirects, working) if url not in working
-        ]
+        self._starts = working
+        self.follow_entries()
+
+    def follow_entries(self) -> None:
+        """Find out where the user's URLs, or else the roots, lead now."""
+        ends = map(self._browser().end_of_redirects, self._starts)
+        self.entries = [Candidate(url, "entry") for url in ends if url not in self.traffic.urls]
 
     def _note_broken(self, errors: dict[str, str], urls: list[str]) -> None:
         for route, url in routes_of(urls).items():
@@ -135,8 +141,9 @@ class RouteFinder:
             await_urls(self._sandbox, self.traffic, [f"{self.traffic.host}/"])
         health_urls = self._health_urls()
         browser = self._browser()
-        pages = [browser.end_of_redirects(root) for root in self._roots if root not in errors]
-        self.candidates = [Candidate(url, "entry") for url in pages]
+        self._starts = [root for root in self._roots if root not in errors]
+        self.follow_entries()
+        pages = [entry.url for entry in self.entries]
         if self.traffic.follows_links:
             for origin in dict.fromkeys(map(origin_of, self._roots)):
                 if specification := browser.specification(origin):
@@ -145,7 +152,9 @@ class RouteFinder:
             self.candidates += [Candidate(url, "page") for url in browser.linked_from(pages)]
         self.candidates += [Candidate(url, "health") for url in dict.fromkeys(health_urls) if browser.answers(url)]
         # An API often has nothing at its root. That is no gap if something else works there.
-        served = {origin_of(url) for url in (self.traffic.host, *(candidate.url for candidate in self.candidates))}
+        served = {
+            origin_of(url) for url in (self.traffic.host, *pages, *(candidate.url for candidate in self.candidates))
+        }
         self._note_broken({url: why for url, why in errors.items() if origin_of(url) not in served}, self._roots)
 
     def _health_urls(self) -> list[str]:

@@ -9,6 +9,7 @@ import secrets
 import shlex
 import tempfile
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
@@ -136,7 +137,13 @@ def audit(
 
 
 def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys) -> str:
-    options = {"url": urls or (), "openapi": [openapi], "locustfile": [locustfile], "journey": journeys or ()}
+    without_queries = [url.partition("?")[0] for url in urls or ()]  # a query may hold a token
+    options: dict[str, Sequence[object]] = {
+        "url": without_queries,
+        "openapi": [openapi],
+        "locustfile": [locustfile],
+        "journey": journeys or (),
+    }
     return shlex.join(f"--{name}={value}" for name, values in options.items() for value in values if value)
 
 

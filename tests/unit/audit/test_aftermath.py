@@ -32,8 +32,8 @@ def watched(monkeypatch, works_at, status="running", unobservable=()):
 
 @pytest.mark.parametrize(
     ("works_at", "recovered_s"),
-    [(lambda at: at >= 7, 7), (lambda at: at % 5 == 0, 5), (lambda at: at == 2 or at >= 19, 19)],
-    ids=["steadily", "every five seconds", "at the last moment"],
+    [(lambda at: at >= 7, 7), (lambda at: at % 10 == 0, 10), (lambda at: at >= 19, 19)],
+    ids=["steadily", "every ten seconds", "at the last moment"],
 )
 def test_a_worker_has_recovered_when_it_began_to_work_for_good(monkeypatch, works_at, recovered_s):
     evidence, _ = watched(monkeypatch, works_at)

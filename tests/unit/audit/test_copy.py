@@ -50,7 +50,7 @@ def test_what_could_reach_out_is_refused_by_name(project, setting):
         refuse_unsafe(project(text))
     refuse_unsafe(project(text, skip=["bad"]))
     copied, (left_out,) = trimmed(project(text))
-    assert (list(copied.services), left_out.id) == (["good"], "bad")
+    assert (left_out.service, list(refusals(copied))) == ("bad", [])
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,8 @@ def test_what_could_reach_out_is_refused_by_name(project, setting):
         ("network_mode: host", False), ("privileged: true", False), ("cap_add: [CHOWN, SYS_ADMIN]", False),
         ("volumes: [/var/run/docker.sock:/s, /:/host:ro]", False), ("build: {context: ., network: host}", False),
         ("deploy: {resources: {reservations: {devices: [{count: 1}]}}}", False), ("a_key_of_the_future: 1", False),
-        ("volumes_from: [db]", True), ("secrets: [outside]", True),
+        ("volumes_from: [db]", True), ("secrets: [outside]", True), ("network_mode: none", True),
+        ("runtime: runsc", True), ("security_opt: [seccomp=strict.json]", True),
     ],
 )  # fmt: skip
 def test_a_service_that_is_needed_loses_only_its_unsafe_settings(project, setting, is_refused):
@@ -84,12 +85,27 @@ SOCKET = "volumes: [/var/run/docker.sock:/var/run/docker.sock]"
         (f"dashboard: {{ports: [80], {SOCKET}}}, updater: {{{SOCKET}}}, db: {{image: redis}}", ["dashboard", "db"]),
         ("app: {links: [vpn]}, vpn: {links: [tun], privileged: true}, tun: {pid: host}", ["app", "vpn", "tun"]),
         ("app: {}, media: {network_mode: host, volumes: [library:/library]}", ["app", "media"]),
+        ("mail: {}, app: {ports: [80], volumes: [data:/d, /var/run/docker.sock:/s]}", ["mail", "app"]),
+        ("db: {image: postgres}, admin: {}, app: {network_mode: host}", ["db", "admin", "app"]),
+        ("app: {}, e2e: {build: {context: .}, ipc: host}, own: {build: {context: .}, ipc: host}", ["app", "own"]),
         (f"only: {{image: watchtower, {SOCKET}}}", ["only"]),
     ],
 )
 def test_the_application_and_what_it_needs_stay(project, services, kept):
     copied, _ = trimmed(project(f"services: {{{services}}}"))
     assert (list(copied.services), list(refusals(copied))) == (kept, [])
+
+
+def test_what_is_left_out_takes_neither_an_image_nor_a_limit_with_it(project):
+    copied, _ = trimmed(project("""services:
+        tests: {build: {context: /src}, image: acme/app, privileged: true}
+        web:
+          image: acme/app:latest
+          ports: [80]
+          deploy: {resources: {limits: {memory: 1G}, reservations: {devices: [{count: 1}]}}}
+    """))  # fmt: skip
+    (web,) = copied.services.values()
+    assert (web["build"], web["deploy"]) == ({"context": "/src"}, {"resources": {"limits": {"memory": "1G"}}})
 
 
 def test_a_small_volume_that_stands_for_a_directory_is_copied(project, tmp_path):

@@ -53,7 +53,7 @@ def test_the_services_that_share_a_volume_lose_power_together():
 @pytest.mark.long
 def test_experiments_share_a_target_file_only_if_it_is_the_same(tmp_path):
     texts = {}
-    for name, text in scaffold.files("shop", replace(WITH_FILES), 10, 45):
+    for name, text in scaffold.files("shop", WITH_FILES, 10, 45):
         assert yaml.safe_load(texts.setdefault(name, text)) == yaml.safe_load(text)
         (path := tmp_path / name).write_text(text)
         if name.endswith("targets.yaml"):

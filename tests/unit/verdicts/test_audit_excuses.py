@@ -8,7 +8,7 @@ from blackstart.claims import Stop
 from chaos.audit import gaps
 from chaos.audit.data.files import File
 from chaos.audit.data.purposes import purpose_of
-from chaos.audit.model import Store
+from chaos.audit.model import Service, Store
 from chaos.audit.routes import Observation, Request
 from chaos.audit.series import Experiment
 from chaos.audit.turns import Turns
@@ -180,7 +180,9 @@ def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(
     slow, stuck = seen(after=SLOW), seen(ERROR, ERROR, crowded=True)
     assert outcome(audited(CRASH, slow, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
     assert outcome(audited(CRASH, slow, slow, slow, turns=shared)) == ("failed", ["overload:db"], set())
-    assert outcome(audited(CRASH, stuck, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
+    assert outcome(audited(CRASH, stuck, seen(), turns=shared)) == ("invalid", [], {"side-by-side"})
+    exited = replace(stuck, down={"db": "it is not running"}, is_final=True)
+    assert outcome(audited(CRASH, exited, turns=shared)) == ("failed", ["down:db"], set())
     assert outcome(audited(CRASH, stuck, stuck, turns=shared)) == ("failed", ["recovery:db"], set())
     assert outcome(audited(CRASH, replace(stuck, crowded=False), turns=shared)) == ("failed", ["recovery:db"], set())
     lost = seen(writes=Writes(9, 1, None), crowded=True)
@@ -201,15 +203,18 @@ def test_a_refusal_is_the_audits_own_doing_unless_a_new_copy_shows_it_too(error)
 def test_a_database_is_data_even_in_a_temporary_directory():
     disposable = ["/app/logs/today", "/app/server.log.1", "/tmp/upload", "/run/app.pid", "/app/static/a.css"]
     assert not any(File(path, "", 1, is_sqlite=False).is_data for path in disposable)
-    assert all(File(path, "", 1, is_sqlite=False).is_data for path in ("/app/catalog/a.json", "/data/blog/1"))
+    assert all(
+        File(path, "", 1, is_sqlite=False).is_data for path in ("/app/catalog/a.json", "/app/static/uploads/a.jpg")
+    )
     assert [File(path, "", 1, is_sqlite=True).is_data for path in ("/tmp/app.db", "/app/cache.db")] == [True, False]
 
 
 @pytest.mark.excuse("pooler")
-@pytest.mark.parametrize(("data", "has_image", "blocks"), [("", False, False), ("/db", False, True), ("", True, True)])
-def test_a_store_without_a_client_is_untested_unless_it_can_hold_no_data(data, has_image, blocks):
-    gap = gaps.of_writes("db", Store("other", False, data), has_image=has_image)
-    assert gap.as_untested(()).blocks == blocks
+@pytest.mark.parametrize(("data", "calls", "blocks"), [("", "db", False), ("/pool", "db", True), ("", "client", True)])
+def test_a_store_is_untested_unless_it_only_passes_requests_on(data, calls, blocks):
+    store = Store("postgres", False, data)
+    layout = replace(LAYOUT, services=LAYOUT.services | {"pool": Service(store=store)}, links={("pool", calls): 1.0})
+    assert gaps.of_writes("pool", store, is_pooler=layout.is_pooler("pool")).as_untested(()).blocks == blocks
 
 
 @pytest.mark.excuse("finished-job")

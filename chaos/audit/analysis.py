@@ -143,9 +143,11 @@ class Analysis:
         has_lost_data = seen.corrupt or seen.vanished or (seen.journey is not None and seen.journey.result == "failed")
         if seen.is_first or seen.down or has_lost_data:
             return False
-        if seen.trouble:
-            return REFUSAL.search(seen.trouble) is not None
-        errors = [error for route in self._routes.values() for error in errors_of(route.tail)]
+        if REFUSAL.search(seen.trouble):
+            return True
+        errors = []
+        for route in self._routes.values():
+            errors += errors_of(route.requests if seen.trouble else route.tail)
         return bool(errors) and all(map(REFUSAL.search, errors))
 
     def _can_hang(self, route: str) -> bool:

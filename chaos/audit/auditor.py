@@ -128,11 +128,12 @@ class Auditor:
         """Play on a copy that works; if that proves nothing, once more, and then on a new one."""
         excused: list[Excused] = []
         for attempt in range(3):
+            follows_writes = self._unverified
             analysis = self._play_undisturbed(experiment, recovery_s, after_s)
             excused += analysis.excused
             if not analysis.trouble:
                 break
-            self._damaged = attempt > 0 or analysis.is_refused
+            self._damaged = attempt > 0 or follows_writes
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
                 # An earlier fault may have had a late effect, which a new copy hides.

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from chaos.audit.model import Layout, role_of
 from chaos.audit.playbooks import WRITABLE
-from chaos.audit.routes import TAIL_S, Observation, Request
+from chaos.audit.routes import STUCK_S, TAIL_S, Observation, Request, Route
 from chaos.engine.game import GameDay
 from chaos.systems.external.aftermath import RECOVERED
 from loadgen.custom.recorder import UNANSWERED
@@ -37,9 +37,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
         seen.trouble = redact(trouble)
         return seen
     events = evidence.events
-    seen.injected_s = min(_times(events, event="fault", state="injected"), default=0.0)
-    seen.healing_s = max(_times(events, event="fault", state="healing"), default=0.0)
-    seen.healthy_s = max(_times(events, event="node", state="up"))
+    _add_times_of_faults(seen, events)
     seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))
     seen.busy_host = HostPressure(evidence.host).covers((seen.ended_s - TAIL_S, seen.ended_s))
     checks = {check.name: check for check in verdict.checks}
@@ -50,6 +48,25 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     if checks[JOURNEY].result != "skipped":
         seen.journey = replace(checks[JOURNEY], why=redact(checks[JOURNEY].why))
     return seen
+
+
+def routes_are_well(game: GameDay, layout: Layout, timeout_s: float) -> bool:
+    """Whether each route of a running game day has recovered. Its probes see only all routes together."""
+    evidence = gather(game.run)
+    seen = Observation(ended_s=game.clock.now())
+    _add_times_of_faults(seen, evidence.events)
+    for name, requests in _requests_by_route(evidence, str).items():
+        # The latest may simply be under way.
+        settled = [one for one in requests if one.error != UNANSWERED or one.sent_s < seen.ended_s - STUCK_S]
+        seen.requests[name] = settled
+    routes = [Route(name, usual_s, seen, timeout_s) for name, usual_s in layout.usual_s.items()]
+    return not any(route.is_failing() or route.is_overloaded() or route.last_seen_failing() for route in routes)
+
+
+def _add_times_of_faults(seen: Observation, events: Sequence[Event]) -> None:
+    seen.injected_s = min(_times(events, event="fault", state="injected"), default=0.0)
+    seen.healing_s = max(_times(events, event="fault", state="healing"), default=0.0)
+    seen.healthy_s = max(_times(events, event="node", state="up"))
 
 
 def processors() -> int:

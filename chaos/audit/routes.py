@@ -189,6 +189,10 @@ class Route:
             return Cell("slower", f"+{latency(1000 * more_s)}", sent)
         return Cell("unaffected", "ok", sent)
 
+    def is_failing(self) -> bool:
+        """Whether the route still had more than a few errors at the end."""
+        return len(errors_of(self.tail)) > ERRORS_MAX * len(self.tail)
+
     def is_overloaded(self) -> bool:
         """Whether the route was still slow at the end."""
         return bool(self.tail) and median(request.took_s for request in self.tail) > slow_above_s(self._usual_s)

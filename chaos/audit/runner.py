@@ -8,6 +8,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -27,7 +28,7 @@ from chaos.audit.data.volumes import DATABASES_MAX
 from chaos.audit.data.workers import Workers
 from chaos.audit.load.requesting import await_load, errors_at
 from chaos.audit.model import Layout, Link, Traffic, role_of
-from chaos.audit.observing import observe
+from chaos.audit.observing import observe, routes_are_well
 from chaos.audit.routes import Observation
 from chaos.audit.series import RECREATE, Experiment
 from chaos.audit.startup import PATIENCE_S, Startup
@@ -119,15 +120,16 @@ class Runner:
         return idle
 
     def works(self) -> bool:
-        """Whether the copy is as good as new, after a play that has not looked at all of it."""
+        """Whether the copy seems well, after a play that has not looked at all of it.
+
+        Only the next game day can try journeys or a locustfile.
+        """
         running = self.sandbox.running()
         if running.keys() != self.layout.services.keys():
             return False
         if any(self.sandbox.trouble_of(name, container) for name, container in each_container(running)):
             return False
         traffic = self.layout.traffic
-        if traffic.locustfile or traffic.journeys:
-            return len(running) == 1 and not traffic.journeys  # only a game day can try them
         # Several times, since each connection of a pool may have to fail once.
         if any(errors_at(self.sandbox, traffic, traffic.urls) for _ in range(PROBES)):
             return False
@@ -201,6 +203,8 @@ class Runner:
         try:
             with signals(stop) if in_main_thread else following(self.sandbox.stop, stop):
                 game = GameDay(prepared, options, stop, listener.hear, ExternalSystem(prepared, stop, password))
+                if not experiment.writes:
+                    game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
                 verdict = game.play()
             self.redact(game.run)
             if stop.ended == "interrupted" or stop.hurry.is_set():

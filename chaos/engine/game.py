@@ -75,6 +75,8 @@ class GameDay:
         """The first platform error. Stops caused by the database, the plan or the user do not count."""
         self.beyond_recovery = threading.Event()
         """Set by whoever knows that the steady state will not return, so that the run does not wait for it."""
+        self.is_also_steady: Callable[[], bool] = lambda: True
+        """A condition beside the playbook's probes that the run waits for, within their time."""
         self._listener_errors: set[str] = set()
         self._look_away: Callable[[], None] = lambda: None
 
@@ -263,7 +265,7 @@ class GameDay:
         healed_s = self.clock.now()
         self.clock.sleep(self.plan.after_s)
         limit_s = healed_s + (self.playbook.steady_state_hypothesis.within or 0.0)
-        while self.clock.now() < limit_s and not self.monitor.holds(self.plan.after_s):
+        while self.clock.now() < limit_s and not (self.monitor.holds(self.plan.after_s) and self.is_also_steady()):
             if self.beyond_recovery.is_set():
                 break
             self.clock.sleep(CLEAR_LOOK_S)

@@ -116,7 +116,7 @@ class Excuse(Enum):
         "Damage to data, or a service that has exited. Any other failure to recover is then untested.",
     )
     RATE_LIMIT = (
-        "If the application turns the load away with 429 or refuses its login, the play is repeated, at last on a new copy.",
+        "If the application answers 429 or refuses the load's login, the play is repeated, at last on a new copy.",
         "The same in the first play on a new copy, beside lost data, or beside any other error.",
     )
     DISPOSABLE_FILES = (

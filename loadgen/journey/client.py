@@ -12,7 +12,7 @@ from typing import NamedTuple
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
 from loadgen.journey.file import JourneyFile, Lookup
-from loadgen.journey.session import Listener, Names, Session, SessionLost
+from loadgen.journey.session import Listener, Names, Session, SessionLost, SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
 from loadgen.workloads.journey import Terms, Written, has_several_writes, ids_of, values_in
@@ -49,13 +49,19 @@ class JourneyClient(Client):
     functions = ("write", "read", "list", "delete")
 
     def __init__(
-        self, files: Mapping[str, JourneyFile], site: Site, captured: Captured, listener: Listener = lambda *_: None
+        self,
+        files: Mapping[str, JourneyFile],
+        site: Site,
+        captured: Captured,
+        listener: Listener = lambda *_: None,
+        logins: Mapping[str, SharedLogin] | None = None,
     ) -> None:
+        """``logins`` has, by source, the one that the clients of a process share for reading."""
         self._writers: dict[str, Session] = {}
         self._readers: dict[str, Session] = {}
         for source, file in files.items():
             self._writers[source] = Session(file, site, captured.get(source, {}), listener)
-            self._readers[source] = Session(file, site, captured.get(source, {}), listener)
+            self._readers[source] = Session(file, site, captured.get(source, {}), listener, (logins or {}).get(source))
 
     def sign_in(self) -> None:
         """Log in ahead of the first operation, which tries again if this fails."""

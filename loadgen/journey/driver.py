@@ -27,6 +27,7 @@ from loadgen.journey.file import Journey, JourneyFile
 from loadgen.journey.final_reads import FinalReads
 from loadgen.journey.proof import Proof, Unproven, send_setup
 from loadgen.journey.read_back import ReadBack
+from loadgen.journey.session import SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
 from loadgen.journey.visitor import Ledger, Visitor
@@ -89,6 +90,7 @@ class JourneyDriver:
         self._site = Site(partial(read_orders, path))
         self._idle: list[JourneyClient] = []
         """The last one used goes first, so that no more of them log in than are busy at once."""
+        self._logins = {source: SharedLogin() for source in self.orders.journeys}
         self._files = {}
         for source, journey in self.orders.journeys.items():
             self._files[source] = JourneyFile(Journey.model_validate(journey), secrets.variables)
@@ -97,7 +99,7 @@ class JourneyDriver:
         return Visitor(self._client(), ledger, requests)
 
     def _client(self) -> JourneyClient:
-        return JourneyClient(self._files, self._site, self._secrets.captured)
+        return JourneyClient(self._files, self._site, self._secrets.captured, logins=self._logins)
 
     def prove(self) -> Proved:
         proved = Proved(self._secrets.captured)

@@ -6,6 +6,7 @@ import base64
 import json
 import re
 import secrets
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -21,6 +22,7 @@ REDIRECTS_MAX = 5
 REDIRECTS = (301, 302, 303, 307, 308)
 SIGNED_OUT = (401, 403, 419, 440)
 CAPTURED_CHARACTERS_MAX = 8192
+SHARED_LOGIN_S = 2.0
 LOGIN_PAGE = re.compile(r"\b(log|sign)[-_]?in\b", re.IGNORECASE)
 
 Listener = Callable[[Request, Answer], None]
@@ -31,10 +33,28 @@ class SessionLost(Failed):
     """The application asks for a login."""
 
 
+class SharedLogin:
+    """What the latest login has given, for all sessions that only read. Applications limit logins, some to 20 a day."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.number = 0
+        self.cookies: dict[str, str] = {}
+        self.names: Names = {}
+        self.paths: set[str] = set()
+
+
 class Session:
     """Sends a journey's requests. ``given`` are the values that its setup has captured."""
 
-    def __init__(self, file: JourneyFile, site: Site, given: Mapping[str, Value], listener: Listener) -> None:
+    def __init__(
+        self,
+        file: JourneyFile,
+        site: Site,
+        given: Mapping[str, Value],
+        listener: Listener,
+        shared: SharedLogin | None = None,
+    ) -> None:
         self.journey = file.journey
         self.site = site
         self._variables = file.variables
@@ -43,19 +63,41 @@ class Session:
         self._cookies: dict[str, str] = {}
         self._names: Names = dict(given)
         self._signed_in = False
+        self._shared = shared or SharedLogin()
+        self._login_number = 0
         self._login_paths = {step.url.partition("?")[0] for step in self.journey.login if step.method != "GET"}
 
     def sign_in(self) -> None:
         """Log in, unless that is done."""
         if self._signed_in:
             return
+        # Not for long: a login that hangs must not keep the others from their own deadlines.
+        if self._shared.lock.acquire(timeout=SHARED_LOGIN_S):
+            try:
+                self._share_login(self._shared)
+            finally:
+                self._shared.lock.release()
+        else:
+            self._log_in()
+        self._signed_in = True
+
+    def _share_login(self, shared: SharedLogin) -> None:
+        if shared.number == self._login_number:  # there is none, or it is the one that this session has lost
+            self._log_in()
+            shared.number += 1
+            shared.cookies, shared.names = dict(self._cookies), dict(self._names)
+            shared.paths |= self._login_paths
+        self._cookies, self._names = dict(shared.cookies), dict(shared.names)
+        self._login_paths |= shared.paths
+        self._login_number = shared.number
+
+    def _log_in(self) -> None:
         self._cookies.clear()
         self._names = dict(self._given)
         try:
             self.play(self.journey.login, self._names)
         except Failed as error:
             raise type(error)(f"login: {error}") from None
-        self._signed_in = True
 
     def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> None:
         """Send requests in turn, and add what they capture to ``names``. Raises :class:`Failed`."""

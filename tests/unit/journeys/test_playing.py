@@ -14,7 +14,7 @@ from loadgen.journey.answers import Answer
 from loadgen.journey.client import terms_of
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.site import Failed
-from loadgen.journey.visitor import writes_in
+from loadgen.journey.visitor import Ledger, writes_in
 from reports.checkers import journey as checker
 from reports.checkers.evidence import History
 from reports.checkers.workloads.runs import judge_run
@@ -242,6 +242,15 @@ def test_a_lost_session_is_replaced_and_no_write_is_sent_twice(begin, shop, text
     bodies = [body for method, _, _, body in shop.requests if method == "POST" and "note" in body]
     assert len(bodies) == len(set(bodies))
     assert day.check()[0] == "ok"
+
+
+def test_all_readers_share_one_login_also_after_it_was_lost(begin, shop):
+    day = begin()
+    written = day.write()
+    shop.sessions.clear()
+    for _ in range(5):
+        assert day.driver.visitor(Ledger(None)).read(written)
+    assert len(shop.sessions) == 1
 
 
 def test_a_redirect_to_the_login_acknowledges_nothing(begin, shop):

@@ -94,12 +94,7 @@ def audit(
 
     Your running project and its data are never touched.
     """
-    limits = Limits(
-        timeout_s=_seconds("--timeout", timeout, 2, 120),
-        recovery_s=_seconds("--recovery", recovery, 5, 3600),
-        budget_s=_seconds("--budget", budget, 10, 86400) if budget else math.inf,
-        copies=copies,
-    )
+    limits = _limits(timeout, recovery, budget, copies)
     if as_markdown and (as_json or dry):
         raise InputError("--markdown cannot go with --json or --dry-run")
     if bool(playbook) != bool(targets) or (
@@ -117,16 +112,13 @@ def audit(
         show.plan(subject, expected(subject.project, traffic), only, limits, as_json=as_json)
         return
     directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
-    untested = [gap.as_untested(only) for gap in gaps]
-    untested += [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
-    untested += [Untested(f"untested:{left_out.id}", left_out.why) for left_out in subject.left_out]
     result = Audit(
         project=subject.project.name,
         directory=str(directory),
         command=subject.command,
         load_options=_load_options(urls, openapi, locustfile, journeys),
         accepted=accepted,
-        untested=untested,
+        untested=[*(gap.as_untested(only) for gap in gaps), *_left_out(subject)],
     )
     make_directory(directory)
     play_series(subject, traffic, only, result, limits)
@@ -134,6 +126,16 @@ def audit(
     if as_json or as_markdown:
         print((directory / (render.RESULT if as_json else render.SUMMARY)).read_text(encoding="utf-8").rstrip())
     raise typer.Exit(result.exit_code)
+
+
+def _left_out(subject: Subject) -> list[Untested]:
+    skipped = [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
+    return skipped + [Untested(f"untested:{unsafe.id}", unsafe.why) for unsafe in subject.left_out]
+
+
+def _limits(timeout: str, recovery: str, budget: str | None, copies: int | None) -> Limits:
+    budget_s = _seconds("--budget", budget, 10, 86400) if budget else math.inf
+    return Limits(_seconds("--timeout", timeout, 2, 120), _seconds("--recovery", recovery, 5, 3600), budget_s, copies)
 
 
 def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys) -> str:

@@ -1,4 +1,4 @@
-"""The audit of the example shop, beside an earlier commit's: ``python -m benchmarks.auditing [COMMIT]``.
+"""The audit of the example shop, beside an earlier commit's: ``python -m benchmarks.subjects.audit [COMMIT]``.
 
 Without a registry, first export the variables that ``python -m tests.e2e.audit.images`` prints.
 """
@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 PEER = "ea3fb3e"
 SHOPS = {"flawed": ["compose.yaml"], "repaired": ["compose.yaml", "repaired.yaml"]}
 COMMON = "crash,pause,restart,slow,cut,reset,power-off,disk-full,restart-all"

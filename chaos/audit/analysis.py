@@ -202,6 +202,7 @@ class Analysis:
             requests = sorted({finding["request"] for finding in journey.findings if finding["fate"] in fates})
             if requests:
                 what = f"When {self.experiment.title}, {fates_in_words(counts)} ({shortened(requests)})."
+                what += f" In all, {journey.looked_at:,} were acknowledged in that play."
                 self.suspects.append(Suspect(f"{kind}:{self.experiment.service or 'all'}", what, tuple(requests)))
 
     def _judge_aftermath(self) -> None:

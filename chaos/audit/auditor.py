@@ -60,14 +60,18 @@ class Auditor:
         """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
         began = time.monotonic()
         self._alone = False
-        plays = [self._play(experiment, self._first_wait_s(experiment))]
+        plays = self._play(experiment, self._first_wait_s(experiment))
         try:
             while self._may_have_missed_a_loss(plays):
-                plays.append(self._play(experiment, self._recovery_s))
-            while unsettled := [record for record in self._new_suspects(plays) if record.needs_replay()]:
+                if not self._turns.has_time():
+                    why = f"--budget has ended before {experiment.name} was played often enough to show a rare loss"
+                    plays[-1].untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
+                    break
+                plays += self._play(experiment, self._recovery_s)
+            while self._turns.has_time() and (unsettled := self._unsettled(plays)):
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
-                plays.append(self._replay(plays, [record.best.suspect for record in unsettled]))
+                plays += self._replay(plays, [record.best.suspect for record in unsettled])
         finally:
             with self._turns.result:
                 outcome, new = self._findings.settle(plays)
@@ -100,6 +104,9 @@ class Auditor:
     def _loss_of(self, experiment: Experiment) -> Finding | None:
         return next((found for found in self._result.findings if found.id == f"loss:{experiment.service}"), None)
 
+    def _unsettled(self, plays: Sequence[Analysis]) -> list[Record]:
+        return [record for record in self._new_suspects(plays) if record.needs_replay()]
+
     def _new_suspects(self, plays: Sequence[Analysis]) -> list[Record]:
         with self._turns.result:
             records = records_of(plays)
@@ -124,16 +131,18 @@ class Auditor:
     def _analyse(self, experiment: Experiment, seen: Observation) -> Analysis:
         return Analysis(experiment, self._layout, seen, self._runner.timeout_s, self._full_wait_s(experiment))
 
-    def _play(self, experiment: Experiment, recovery_s: float, after_s: float = AFTER_S) -> Analysis:
-        """Play on a copy that works; if that proves nothing, once more, and then on a new one."""
+    def _play(self, experiment: Experiment, recovery_s: float, after_s: float = AFTER_S) -> list[Analysis]:
+        """Play on a copy that works; if that proves nothing, once more, and then on a new one. Returns what counts."""
         excused: list[Excused] = []
         for attempt in range(3):
             follows_writes = self._unverified
-            analysis = self._play_undisturbed(experiment, recovery_s, after_s)
+            *earlier, analysis = self._play_undisturbed(experiment, recovery_s, after_s)
             excused += analysis.excused
             if not analysis.trouble:
                 break
             self._damaged = attempt > 0 or follows_writes
+            if not self._turns.has_time():
+                break
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
                 # An earlier fault may have had a late effect, which a new copy hides.
@@ -141,26 +150,31 @@ class Auditor:
                 with self._turns.result:
                     self._result.untested.append(Untested(f"untested:before:{experiment.name}", why, blocks=True))
         analysis.excused = excused
-        return analysis
+        return [*earlier, analysis]
 
-    def _play_undisturbed(self, experiment: Experiment, recovery_s: float, after_s: float) -> Analysis:
+    def _play_undisturbed(self, experiment: Experiment, recovery_s: float, after_s: float) -> list[Analysis]:
         """Play once; and if the other copies may have caused what that shows, once more without them."""
         analysis = self._play_once(experiment, recovery_s, after_s)
         if self._alone or not self._turns.are_shared:
-            return analysis
+            return [analysis]
         if analysis.trouble:
             self._alone = analysis.seen.crowded
-            return analysis
+            return [analysis]
         suspects = [record.best.suspect for record in self._new_suspects([analysis])]
         kinds = {suspect.kind for suspect in suspects}
         is_fact = analysis.seen.is_final or not kinds.isdisjoint(OF_DATA)
         may_be_a_neighbours = analysis.seen.crowded or not kinds.isdisjoint(TIMED)
         if not kinds or is_fact or not may_be_a_neighbours:
-            return analysis
+            return [analysis]
+        if not self._turns.has_time():
+            analysis.trouble = f"--budget has ended before it could be played without other copies. {suspects[0].what}"
+            return [analysis]
         self._alone = True
         self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
         again = self._play_once(experiment, recovery_s, after_s)
         repeated = {suspect.id for suspect in again.suspects}
+        if all(suspect.id in repeated for suspect in suspects):
+            return [analysis, again]
         for suspect in suspects:
             if suspect.id in repeated:
                 continue
@@ -168,7 +182,7 @@ class Auditor:
             if suspect.kind in FACTS and suspect.conclusive:
                 why = f"seen only beside other copies, which kept the processors busy: {suspect.what}"
                 again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
-        return again
+        return [again]
 
     def _play_once(self, experiment: Experiment, recovery_s: float, after_s: float) -> Analysis:
         self.repair(experiment)
@@ -180,7 +194,7 @@ class Auditor:
         self._unverified |= experiment.writes
         return analysis
 
-    def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> Analysis:
+    def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> list[Analysis]:
         """Play again, and for long enough if a play was too short for a suspect."""
         experiment = plays[-1].experiment
         too_short = [suspect for suspect in suspects if not suspect.conclusive]
@@ -204,7 +218,8 @@ class Auditor:
         if not finding.detail:
             finding.detail = has
             finding.remedy = f"Set {listed(safe)}. {finding.remedy}".strip()
-        if experiment.uses_client(self._layout):  # a journey writes too seldom to show that nothing is lost
+        # A journey writes too seldom to show that nothing is lost.
+        if experiment.uses_client(self._layout) and self._turns.has_time():
             with self._turns.take():
                 finding.detail = f"{has} {self._try_settings(experiment, store, safe)}"
 

@@ -51,7 +51,7 @@ class Queue:
         self.left = list(experiments)
         self.total = len(experiments)
         self._estimate_s = estimate_s
-        self._deadline = deadline
+        self.deadline = deadline
         self._lock = threading.Lock()
 
     def take(self) -> Experiment | None:
@@ -64,11 +64,11 @@ class Queue:
         left = list(self.left)
         if len(left) in (0, self.total):
             return bool(left)
-        return time.monotonic() + self._estimate_s(left[0]) <= self._deadline
+        return time.monotonic() + self._estimate_s(left[0]) <= self.deadline
 
     def left_s(self, copies: int) -> float:
         """About how long the rest takes."""
-        return min(sum(map(self._estimate_s, list(self.left))) / copies, self._deadline - time.monotonic())
+        return min(sum(map(self._estimate_s, list(self.left))) / copies, self.deadline - time.monotonic())
 
 
 def queue_of(experiments: Sequence[Experiment], runner: Runner, deadline: float = math.inf) -> Queue:
@@ -87,7 +87,7 @@ class Copies:
 
     def __post_init__(self) -> None:
         self.used = 1
-        self._turns = Turns()
+        self._turns = Turns(self.queue.deadline)
         self._stop = self.first.sandbox.stop
         self._errors: list[BaseException] = []
         self._starting: set[StopRequest] = set()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
@@ -119,7 +120,7 @@ REMEDIES = {
     "recovery": "Replace connections to {service} that have failed, and look its address up again for new ones.",
     "overload": "Bound the queue of waiting requests, and drop those whose clients have given up.",
     "late": "",
-    "hang": "Give calls to {service} a timeout, both for connecting and for the answer.",
+    "hang": "Give calls to {service} a timeout, both for connecting and for the answer, and limit their retries.",
     "cache": "Treat an error of {service} like a miss.",
 }
 BY_SYMPTOM = {
@@ -170,4 +171,6 @@ def _for_ephemeral(case: Case, layout: Layout) -> str:
         return f"Mount a named volume at {paths[0]}."
     if store is not None:
         return "Its directory is on a volume. If the store names its data after the host, give it a fixed hostname."
+    if paths:
+        return f"Mount a named volume at {posixpath.dirname(paths[0])}, or move the file to one that is mounted."
     return "Keep the data on a named volume."

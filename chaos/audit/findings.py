@@ -65,6 +65,7 @@ class Findings:
             settings=list(unsafe_settings(experiment, self._layout)),
             intact=seen.intact,
             kept=seen.kept,
+            is_final=seen.is_final,
         )
         if analysis.trouble:
             why = f"{experiment.name} proved nothing: {analysis.trouble}"

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -10,7 +12,8 @@ from contextlib import contextmanager
 class Turns:
     """A lock for readers and writers, in effect. A copy that waits to be alone goes before those that come later."""
 
-    def __init__(self) -> None:
+    def __init__(self, deadline: float = math.inf) -> None:
+        self._deadline = deadline
         self.are_shared = False
         """Whether there are other copies at all."""
         self.result = threading.RLock()
@@ -18,6 +21,10 @@ class Turns:
         self._changed = threading.Condition()
         self._playing = 0
         self._wanting_quiet = 0
+
+    def has_time(self) -> bool:
+        """Whether the user's budget allows another play."""
+        return time.monotonic() < self._deadline
 
     @contextmanager
     def take(self, *, alone: bool = False) -> Iterator[None]:

@@ -75,6 +75,8 @@ class Pair:
             document["read"] = listing
         else:
             raise Missing("nothing reads what it creates")
+        if "202" in map(str, create.definition.get("responses", {})):  # the work is done in the background
+            document["read"] = document["read"] | {"within": "30s"}
         if listing is not None and "items" in listing:
             document["list"] = listing
         if self._delete is not None and self.read is not None:

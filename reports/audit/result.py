@@ -83,6 +83,8 @@ class Outcome(msgspec.Struct, kw_only=True):
     """The SQLite files that passed their integrity check afterwards."""
     kept: list[str] = []
     """Of ``recreate``: the stores and journeys whose writes the new containers still had."""
+    is_final: bool = False
+    """Whether the wait for recovery was ended because nothing would start a service that had exited."""
     plays: int = 1
     seconds: float = 0.0
     """With its replays."""
@@ -104,7 +106,9 @@ class Outcome(msgspec.Struct, kw_only=True):
 
     @property
     def recovery(self) -> str:
-        return f"not in {self.waited_s:g} s" if self.recovery_s is None else f"{self.recovery_s:.1f} s"
+        if self.recovery_s is not None:
+            return f"{self.recovery_s:.1f} s"
+        return "never" if self.is_final else f"not in {self.waited_s:g} s"
 
     def as_claim(self) -> Claim:
         """That the experiment showed no flaw. It rests on the check of the services' health, and on the load."""
@@ -242,6 +246,8 @@ class Audit(msgspec.Struct, kw_only=True):
         """Decide the verdict. ``stop`` says why the series ended early."""
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
         setting = f"in {counted(len(self.experiments), 'experiment')} on {scope}"
+        if stop is not None:
+            setting += f", before the audit was {stop.word}"
         decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
         self.verdict, self.headline, self.claims = decision
         self.exit_code = decision.exit_code

@@ -163,7 +163,7 @@ def _play_one(subject: Subject, traffic: Traffic, playbook: str, targets: Path, 
         environment = TargetFileEnvironment(prepared.topology_path)
         game, verdict = play(environment, prepared, RunOptions(out=out), console(), None, no_human=False)
         runner.redact(game.run)
-    finish(game, verdict, as_json=as_json)
+        finish(game, verdict, as_json=as_json)  # before the copy is removed, which an impatient user may interrupt
 
 
 def _seconds(option: str, text: str, least: float, most: float) -> float:

@@ -119,7 +119,8 @@ def finding(found: Finding, out: Console) -> None:
     if found.accepted:
         heading = Text(f"{heading} (accepted)", "bold")
     remedy = f"Usual remedy: {found.remedy}" if found.remedy else ""
-    body = "\n".join(filter(None, [found.what, found.evidence, remedy]))
+    others = f"Also seen in {', '.join(found.experiments[1:])}, whose logs may differ." if found.experiments[1:] else ""
+    body = "\n".join(filter(None, [found.what, found.evidence, remedy, others]))
     out.print(heading, Text(textwrap.indent(body, "  ")), sep="\n", soft_wrap=True)  # at once: other copies print too
 
 

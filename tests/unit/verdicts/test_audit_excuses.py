@@ -179,7 +179,7 @@ def shared():
 def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(shared):
     slow, stuck = seen(after=SLOW), seen(ERROR, ERROR, crowded=True)
     assert outcome(audited(CRASH, slow, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
-    assert outcome(audited(CRASH, slow, slow, slow, turns=shared)) == ("failed", ["overload:db"], set())
+    assert outcome(audited(CRASH, slow, slow, turns=shared)) == ("failed", ["overload:db"], set())
     assert outcome(audited(CRASH, stuck, seen(), turns=shared)) == ("invalid", [], {"side-by-side"})
     exited = replace(stuck, down={"db": "it is not running"}, is_final=True)
     assert outcome(audited(CRASH, exited, turns=shared)) == ("failed", ["down:db"], set())
@@ -187,6 +187,14 @@ def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(
     assert outcome(audited(CRASH, replace(stuck, crowded=False), turns=shared)) == ("failed", ["recovery:db"], set())
     lost = seen(writes=Writes(9, 1, None), crowded=True)
     assert outcome(audited(CUT_POWER, lost, turns=shared)) == ("failed", ["loss:db"], set())
+
+
+def test_after_the_budget_nothing_is_played_again_and_what_is_open_keeps_the_audit_from_passing():
+    over = Turns(deadline=0)
+    assert audited(PAUSE, seen(HANG), turns=over).verdict == "invalid"
+    assert audited(PAUSE, seen(trouble="the fault is not-confirmed"), turns=over).verdict == "invalid"
+    over.are_shared = True
+    assert audited(CRASH, seen(after=SLOW), turns=over).verdict == "invalid"
 
 
 @pytest.mark.excuse("rate-limit")

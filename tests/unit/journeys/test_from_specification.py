@@ -166,3 +166,10 @@ def test_a_path_takes_a_name_where_it_wants_one_and_a_variable_where_nothing_cre
     (draft,) = drafts_of(tmp_path, {"paths": {"/{owner}/repos": {"post": created}, "/{owner}/repos/{repo}": item}}).made
     write = draft.document["write"]
     assert (write["post"], write["capture"]) == ("/${APP_OWNER}/repos", {"id": {"json": "name"}})
+
+
+def test_work_that_is_only_accepted_gets_time_to_appear(tmp_path):
+    document = shop_of({"properties": {"note": TEXT}})
+    document["paths"]["/orders"]["post"] |= returning({"properties": {"id": TEXT}}, "202")
+    (draft,) = drafts_of(tmp_path, document).made
+    assert yaml.safe_load(draft.text())["read"]["within"] == "30s"

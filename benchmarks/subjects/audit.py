@@ -5,12 +5,10 @@ Without a registry, first export the variables that ``python -m tests.e2e.audit.
 
 from __future__ import annotations
 
-import io
 import json
 import os
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 from pathlib import Path
@@ -42,8 +40,8 @@ def main(peer: str = PEER) -> None:
     archive = subprocess.run(["git", "archive", peer], cwd=ROOT, check=True, capture_output=True).stdout
     with tempfile.TemporaryDirectory() as scratch:
         earlier, out = Path(scratch, "code"), Path(scratch, "runs")
-        with tarfile.open(fileobj=io.BytesIO(archive)) as files:
-            files.extractall(earlier, filter="data")
+        earlier.mkdir()
+        subprocess.run(["tar", "--extract"], input=archive, cwd=earlier, check=True)
         # So that neither pays for building the image.
         print(f"{'repaired':9} {'recreate':9} {measure(ROOT, SHOPS['repaired'], 'recreate', out)}", flush=True)
         for shop, files in SHOPS.items():

@@ -122,10 +122,10 @@ STEPS = (
     slow("engines", ENGINES, OWN_DAYS, 300),
     slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*IN_OTHER_STEPS)}", using(DATABASE, TARGET_FILES), 950),
     slow("latest-release", f"{RELEASES} -k 'local and latest'", OWN_DAYS, 200),
+    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 600),
     # Each of these takes most of the budget.
     slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", OWN_DAYS, 1800),
     slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", using(DATABASE, TARGET_FILES, PODS), 1800),
-    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 600),
 )
 
 

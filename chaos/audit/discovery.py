@@ -122,7 +122,7 @@ class Discovery:
             port: (name, inside) for port, (name, inside) in traffic.ports.items() if name in layout.services
         }
         layout.traffic = replace(traffic, ports=ports_in_use)
-        reach = Reach(self._sandbox)
+        reach = Reach(self._sandbox, list(filter(layout.store_of, layout.services)))
         if len(layout.services) > 1:
             reach.measure_idle()
         layout.idle = reach.idle

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from statistics import median
 from typing import NamedTuple
 
@@ -12,6 +12,7 @@ from chaos.audit.model import Link
 
 IDLE_S = 2.0
 TIMES = 5
+SOME, MOST = 0.25, 0.7
 TIME_MAX_S = 3.0
 """For the requests of one measurement; there are at least two."""
 
@@ -25,8 +26,9 @@ class Use(NamedTuple):
 class Reach:
     """Counts packets while nothing else loads the copy."""
 
-    def __init__(self, sandbox: Sandbox) -> None:
+    def __init__(self, sandbox: Sandbox, stores: Collection[str]) -> None:
         self._sandbox = sandbox
+        self._stores = stores
         self.idle: dict[Link, float] = {}
         """Packets a second."""
 
@@ -36,7 +38,7 @@ class Reach:
         self.idle = {link: packets / IDLE_S for link, packets in (self._sandbox.requests() - before).items()}
 
     def of(self, request: Callable[[], object], times: int = TIMES, afterwards_s: float = 0.0) -> Use:
-        """A link is used if most requests add a packet to it. ``afterwards_s`` is for work in the background."""
+        """``afterwards_s`` is for work in the background."""
         began_s = time.monotonic()
         before = self._sandbox.requests()
         took_s: list[float] = []
@@ -47,8 +49,17 @@ class Reach:
         self._sandbox.sleep(afterwards_s)
         counted = self._sandbox.requests() - before
         elapsed_s = time.monotonic() - began_s
-        links = set()
-        for link, packets in counted.items():
-            if packets - self.idle.get(link, 0.0) * elapsed_s > 0.7 * len(took_s):
-                links.add(link)
-        return Use(links, median(took_s))
+        added = {link: packets - self.idle.get(link, 0.0) * elapsed_s for link, packets in counted.items()}
+        return Use(links_used(added, len(took_s), self._stores), median(took_s))
+
+
+def links_used(added: Mapping[Link, float], requests: int, stores: Collection[str]) -> set[Link]:
+    """The links that some requests have used, by the packets that they have added to each."""
+    # A proxy shares requests out among replicas, so each link may get only a part.
+    links = {link for link, packets in added.items() if packets > SOME * requests}
+    for store in stores:
+        # A heartbeat must not make a store seem tested, so most requests must have reached it by some way.
+        ways = {link for link in links if link[1] == store}
+        if sum(added[link] for link in ways) <= MOST * requests:
+            links -= ways
+    return links

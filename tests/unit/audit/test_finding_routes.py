@@ -10,7 +10,7 @@ from blackstart import Node
 from chaos.audit import sockets
 from chaos.audit.load.browsing import PAGES_MAX, Browser
 from chaos.audit.load.choosing import Candidate, chosen, route_rate, write_rate
-from chaos.audit.load.reach import Use
+from chaos.audit.load.reach import Use, links_used
 from loadgen.custom.recorder import Orders
 
 SITE = "http://localhost:8080"
@@ -117,3 +117,8 @@ def test_a_health_check_is_requested_only_for_what_nothing_else_reaches():
 def test_a_slow_application_gets_less_load():
     assert [route_rate(round_s, has_journeys=False) for round_s in (0.0, 0.1, 5.0)] == [5, 3, 1]
     assert [write_rate(round_s) for round_s in (0.001, 0.03)] == [50, 20]
+
+
+def test_replicas_share_the_requests_but_a_heartbeat_reaches_no_store():
+    shared = {("proxy", "a"): 5, ("proxy", "b"): 5, ("a", "db"): 5, ("b", "db"): 5}
+    assert links_used(shared | {("a", "queue"): 3, ("a", "mail"): 1}, 10, ["db", "queue"]) == set(shared)

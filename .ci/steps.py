@@ -85,6 +85,8 @@ PROMISES = tuple(f"{SYSTEMS}/test_{name}.py" for name in ("isolation", "postgres
 SELFTEST = "tests/integration/chaos/test_selftest.py"
 ENGINES, RELEASES = "tests/e2e/engines", "tests/e2e/test_releases.py"
 AUDIT, JOURNEYS, KUBERNETES = "tests/e2e/audit", "tests/e2e/journeys", "tests/kubernetes"
+TIMED = "shop or backlog"
+"""The audits that other tests would disturb: an audit does not judge slowness on a busy machine."""
 REAL = ("tests/e2e", "tests/integration")
 IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT, JOURNEYS)
 
@@ -109,7 +111,7 @@ STEPS = (
         400,
     ),
     slow("promises", " ".join(PROMISES), using(PLATFORM, TARGET_FILES, ISOLATION), 700),
-    slow("audit", f"-n 3 {AUDIT} -k 'not shop'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
+    slow("audit", f"-n 3 {AUDIT} -k 'not ({TIMED})'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
     slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), SYSTEMS), 400),
     slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),
     slow("killed-controller", SELFTEST, OWN_DAYS, 300),
@@ -122,7 +124,7 @@ STEPS = (
     slow("engines", ENGINES, OWN_DAYS, 300),
     slow("slow-on-real-nodes", f"{' '.join(REAL)} {without(*IN_OTHER_STEPS)}", using(DATABASE, TARGET_FILES), 950),
     slow("latest-release", f"{RELEASES} -k 'local and latest'", OWN_DAYS, 200),
-    slow("audit-shop", f"{AUDIT} -k shop", using(PLATFORM, TARGET_FILES, AUDITS), 600),
+    slow("audit-shop", f"{AUDIT} -k '{TIMED}'", using(PLATFORM, TARGET_FILES, AUDITS), 650),
     # Each of these takes most of the budget.
     slow("all-releases", f"{RELEASES} -k 'not (local and latest)'", OWN_DAYS, 1800),
     slow("all-kubernetes", f"{KUBERNETES} -k 'not etcd'", using(DATABASE, TARGET_FILES, PODS), 1800),

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from blackstart._shared.processors import usable_cores
 from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
 from chaos.audit.auditor import Auditor
@@ -77,7 +77,7 @@ def _experiments(runner: Runner, only: Sequence[str], result: Audit) -> list[Exp
 def _fitting_copies(subject: Subject, runner: Runner, discovery: Discovery, experiments: int) -> int:
     if subject.allowed:
         return 1  # copies could meet in what they may reach
-    free_cores = len(os.sched_getaffinity(0))
+    free_cores = usable_cores()
     return copies_for(
         experiments, discovery.baseline.cores, runner.sandbox.memory_bytes(), free_cores, available_bytes()
     )

@@ -19,6 +19,7 @@ from rich.markup import escape
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 
+from blackstart._shared.processors import usable_cores
 from blackstart.errors import InputError
 from chaos.commands.deployer import Exploration
 from chaos.commands.progress import redraws, working
@@ -78,7 +79,7 @@ def explore(options: Exploration) -> int:
     if mutants is None:
         mutants = workers.MUTANTS if soak else 0
     search = Search(range(start, start + (seeds or SEEDS)), plant, wanted, mutants, out)
-    return _swarm(search, jobs or workers.cores(), keep_going=keep_going or soak, soak=soak, as_json=as_json)
+    return _swarm(search, jobs or usable_cores(), keep_going=keep_going or soak, soak=soak, as_json=as_json)
 
 
 def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: bool) -> int:
@@ -118,7 +119,7 @@ def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
     found = []
     out = sys.stdout  # saved first, because the status line redirects it
     with working("exploring with seeded bugs"):
-        for one in survey(seeds or ENOUGH, jobs or workers.cores()):
+        for one in survey(seeds or ENOUGH, jobs or usable_cores()):
             found.append(one)
             if not as_json:
                 print(one.row(), file=out, flush=True)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import gc
 import multiprocessing
-import os
 import signal
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
@@ -112,8 +111,3 @@ def _in_parallel(waiting: Iterator[Run], jobs: int) -> Iterator[tuple[Run, Scena
 def _ignore_interrupts() -> None:
     """Ignore SIGINT in a worker, so that it finishes its current seed while the parent handles Ctrl-C."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-
-
-def cores() -> int:
-    """Cores this process may use."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

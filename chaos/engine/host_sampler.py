@@ -16,6 +16,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from blackstart._shared.background import in_background
 from reports.rundir.host import HostSample
 
 EVERY_S = 1.0
@@ -164,9 +165,8 @@ def host_sampled(path: Path, now: Callable[[], float], mark: str, unmarked: Unma
     if not (PROC / "stat").exists():
         yield
         return
-    closing = threading.Event()
 
-    def run() -> None:
+    def run(closing: threading.Event) -> None:
         accounting = CpuAccounting(os.getpid(), mark, unmarked)
         begin_s, before = now(), accounting.read()
         # A full disk ends the run through its event log; samples that are missing excuse no failure.
@@ -176,10 +176,5 @@ def host_sampled(path: Path, now: Callable[[], float], mark: str, unmarked: Unma
                 file.write(msgspec.json.encode(sample_between(before, after, begin_s, end_s)) + b"\n")
                 begin_s, before = end_s, after
 
-    thread = threading.Thread(target=run, name="host-sampler", daemon=True)
-    thread.start()
-    try:
+    with in_background(run, "host-sampler"):
         yield
-    finally:
-        closing.set()
-        thread.join()

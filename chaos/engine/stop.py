@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
+from blackstart._shared.background import in_background
 from reports.rundir.playing import abortable
 
 Ended = Literal["completed", "aborted", "interrupted", "error"]
@@ -82,44 +83,31 @@ class StopRequest:
 def aborts(stop: StopRequest, run: Path, also: Callable[[], str] = str) -> Iterator[None]:
     """Treat an abort from another process, such as the live page, like one Ctrl-C. ``also`` is polled for other reasons
     to stop."""
-    closing = threading.Event()
 
-    def listen(asked: Callable[[], str]) -> None:
+    def listen(closing: threading.Event) -> None:
         last = False
         while not last:
             last = closing.wait(LOOK_S)
             if reason := asked() or also():
                 stop.request("interrupted", reason)
 
-    with abortable(run) as asked:
-        thread = threading.Thread(target=listen, args=(asked,), name="aborts", daemon=True)
-        thread.start()
-        try:
-            yield
-        finally:
-            closing.set()
-            thread.join()
+    with abortable(run) as asked, in_background(listen, "aborts"):
+        yield
 
 
 @contextmanager
 def following(leader: StopRequest, stop: StopRequest) -> Iterator[None]:
     """Within the block, pass on to ``stop`` what is asked of ``leader``, which outlives it."""
-    closing = threading.Event()
 
-    def follow() -> None:
+    def follow(closing: threading.Event) -> None:
         while not closing.wait(LOOK_S):
             if leader.requested:
                 stop.request(leader.ended, leader.reason)
             if leader.hurry.is_set():
                 stop.hurry.set()
 
-    thread = threading.Thread(target=follow, name="following", daemon=True)
-    thread.start()
-    try:
+    with in_background(follow, "following"):
         yield
-    finally:
-        closing.set()
-        thread.join()
 
 
 class _Supervision:

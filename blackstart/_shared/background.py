@@ -1,0 +1,20 @@
+"""A thread that lasts as long as a block."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+
+@contextmanager
+def in_background(work: Callable[[threading.Event], object], name: str) -> Iterator[None]:
+    """Run ``work`` in a thread. Its event is set when the block ends, which then waits for it to return."""
+    closing = threading.Event()
+    thread = threading.Thread(target=work, args=(closing,), name=name, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        closing.set()
+        thread.join()

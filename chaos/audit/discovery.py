@@ -12,7 +12,7 @@ from blackstart.errors import Deviation
 from chaos.audit import gaps, sockets
 from chaos.audit.copy.sandbox import each_container
 from chaos.audit.data import stores
-from chaos.audit.data.store_discovery import StoreDiscovery, with_purpose
+from chaos.audit.data.store_discovery import StoreDiscovery, message_of, usage_of, with_purpose
 from chaos.audit.data.volumes import Changed, VolumeSurvey, changed_data
 from chaos.audit.data.workers import Workers
 from chaos.audit.expectation import declared_links
@@ -25,13 +25,14 @@ from chaos.audit.load.finding import RouteFinder
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import errors_at, orders_for
-from chaos.audit.model import Layout, Link, Service, Traffic
+from chaos.audit.model import Layout, Link, Service, Store, Traffic
 from chaos.audit.routes import Observation, Request, errors_of, usual_latencies
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment
 from chaos.audit.startup import declared_ports, protocols
 from chaos.machines.docker.health import health_of
 from chaos.machines.docker.sharing import Inspected
+from loadgen.clients.base import Usage
 from loadgen.custom import urls
 
 EPHEMERAL_PORTS = 32768
@@ -220,12 +221,22 @@ class Discovery:
 
     # What only the load has shown.
 
+    def _with_purpose(self, name: str, store: Store) -> Store:
+        usage = Usage()
+        try:
+            usage = usage_of(self._sandbox, name, store)
+        except Exception as error:  # each driver has its own
+            self.gaps.append(gaps.of_workers(name, message_of(error, self._sandbox)))
+        return with_purpose(self._sandbox, name, store, usage)
+
     def _look_at_data(self, changed_by_load: set[Changed]) -> None:
         layout = self._runner.layout
         for name, service in layout.services.items():
-            store = service.store and with_purpose(self._sandbox, name, service.store)
+            store = service.store and self._with_purpose(name, service.store)
             layout.services[name] = replace(service, store=store, usual_lines=usual_shapes(self._sandbox.output(name)))
-        Workers(self._sandbox, layout).find()
+        watch = Workers(self._sandbox, layout)
+        watch.find()
+        self.gaps += [gaps.of_workers(queue, why) for queue, why in watch.unobservable.items()]
         survey = VolumeSurvey(self._sandbox, layout, changed_by_load, self._changed_by_journeys)
         survey.run()
         self.gaps += survey.gaps

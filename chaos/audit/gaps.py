@@ -97,8 +97,12 @@ def of_unwritten_volume(name: str, path: str, *, is_optional: bool) -> Gap:
 
 
 def of_volume_without_disk(name: str, path: str) -> Gap:
-    why = f"{name} writes to {path}, which cannot lose power: it is a file, overlaps with a mount, or has replicas"
+    why = f"{name} writes to {path}, which cannot lose power; mount a directory or a named volume instead"
     return Gap(f"volume:{name}:{path}", why, _on_volume(name))
+
+
+def of_workers(name: str, why: str) -> Gap:
+    return Gap(f"workers:{name}", f"whether {name} has workers that take jobs cannot be seen: {why}", _on_process(name))
 
 
 def of_database(name: str, path: str, why: str) -> Gap:

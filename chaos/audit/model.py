@@ -45,11 +45,13 @@ class Volume:
 
     path: str
     sharers: tuple[str, ...] = ()
-    """The other services that mount it."""
+    """The other services that mount it, and the service itself if it has replicas."""
     databases: tuple[str, ...] = ()
     """Its SQLite files that are intact without a fault."""
     has_data: bool = True
     """False if it has only logs, caches and the like."""
+    overlaps: tuple[str, ...] = ()
+    """The service's mount points below it, and those at which it has it again."""
 
 
 @dataclass(frozen=True)

@@ -44,7 +44,7 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
     nodes = {role_of(name): _node(name, layout) for name in layout.services}
     if disk := experiment.disk(layout):
         nodes[role_of(experiment.service)] |= _on_disk(disk, layout.services[experiment.service])
-        for name in disk.sharers:
+        for name in set(disk.sharers) - {experiment.service}:
             nodes[role_of(name)]["data"] = NO_DATA
     document: Document = {"nodes": nodes}
     traffic = layout.traffic
@@ -62,9 +62,12 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
 
 
 def _on_disk(disk: Volume, service: Service) -> Document:
+    fields: Document = {"data": disk.path}
     if sharers := [*disk.sharers, *service.jobs]:
-        return {"data": disk.path, "data-shared-with": sharers}
-    return {"data": disk.path}
+        fields["data-shared-with"] = sharers
+    if disk.overlaps:
+        fields["data-overlaps"] = list(disk.overlaps)
+    return fields
 
 
 def _store_target_file(name: str, layout: Layout) -> Document:
@@ -193,7 +196,8 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
     disk = experiment.disk(layout)
     if disk is not None and disk.sharers and experiment.fault == "power-off":
         # They are on one machine, or they could not share a volume.
-        targets["victim"] = {"select": [f"role={role_of(name)}" for name in (experiment.service, *disk.sharers)]}
+        users = dict.fromkeys((experiment.service, *disk.sharers))
+        targets["victim"] = {"select": [f"role={role_of(name)}" for name in users]}
     if experiment.restarts:
         method.append(_action("restart", "restart", "victim") | {"at": action["for"] + BRIEF_S, "for": 1.0})
     return targets, method

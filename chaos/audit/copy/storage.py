@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
 from chaos.audit.copy.project import Project, Service, replicas
@@ -22,9 +22,8 @@ class Use(NamedTuple):
 
 
 class Storage:
-    """A volume or directory gets a disk, unless it overlaps with another or only replicas write to it. Other writable
-    bind mounts are copied below ``directory``, where those that overlap still do. ``declared`` has the ``VOLUME`` paths
-    of each service's image."""
+    """Each volume or directory that can be written to gets a disk; a writable file is copied below ``directory``.
+    ``declared`` has the ``VOLUME`` paths of each service's image."""
 
     def __init__(self, project: Project, declared: Mapping[str, Sequence[str]], directory: Path) -> None:
         self.volumes: list[str] = []
@@ -38,13 +37,15 @@ class Storage:
         self._uses: dict[str, list[Use]] = {}
         """By volume."""
         self._disk_of_source: dict[tuple[str, str], str] = {}
+        own_mounts = {}
+        for name, service in project.services.items():
+            own_mounts[name] = [*service["volumes"], *_implied_mounts(service, declared.get(name, ()))]
         self._written: list[tuple[str, Mount]] = []
-        for name, service in project.services.items():
-            self._written += [(name, mount) for mount in service["volumes"]]
-        self.mounts: dict[str, list[Mount]] = {}
-        for name, service in project.services.items():
-            mounts = [*service["volumes"], *_implied_mounts(service, declared.get(name, ()))]
-            self.mounts[name] = [self._replace(name, number, mount) for number, mount in enumerate(mounts)]
+        for name, mounts in own_mounts.items():
+            self._written += [(name, mount) for mount in (*mounts, *self._inner_mounts(mounts))]
+        self.mounts: dict[str, list[Mount]] = {name: [] for name in project.services}
+        for name, mount in self._written:
+            self.mounts[name].append(self._replace(name, len(self.mounts[name]), mount))
 
     def disks_of(self, service: str) -> list[str]:
         """Where the service writes to a file system of the copy's own, alone or with others."""
@@ -54,11 +55,44 @@ class Storage:
         return paths
 
     def sharers(self, service: str, path: str) -> list[Use]:
-        """The other services' mounts of the disk that a service has at a path."""
+        """The other containers' mounts of the disk that a service has at a path, those of its replicas too."""
+        has_replicas = replicas(self._project.services[service]) > 1
         for uses in self._uses.values():
             if any(use.service == service and use.path == path for use in uses):
-                return [use for use in uses if use.service != service]
+                return [use for use in uses if use.service != service or has_replicas]
         return []
+
+    def _inner_mounts(self, mounts: Sequence[Mount]) -> list[Mount]:
+        """The mounts that a service needs to see, within its directories, what is also mounted by itself.
+
+        With ``.:/app`` and ``./media:/srv``, each directory gets a disk, so the second is added at ``/app/media``.
+        """
+        added = {}
+        for outer in filter(_is_bind, mounts):
+            for source in self._sources_within(outer):
+                target = PurePosixPath(outer["target"], Path(source).relative_to(outer["source"]))
+                above = [mount for mount in mounts if target.is_relative_to(mount["target"])]
+                is_hidden = max(above, key=lambda mount: len(mount["target"])) is not outer
+                if not is_hidden:
+                    added[target] = outer | {"source": source, "target": str(target)}
+        return [added[target] for target in sorted(added)]
+
+    def _sources_within(self, outer: Mount) -> set[str]:
+        """The sources of bind mounts within this one, through one of which somebody may see what the other writes."""
+        sources, of_stores = set(), set()
+        for name, service in self._project.services.items():
+            for inner in filter(_is_bind, service["volumes"]):
+                source = Path(inner["source"])
+                if Path(outer["source"]) not in source.parents:
+                    continue
+                if self._is_store(name):
+                    # An application that mounts the whole project does not use the database's directory in it.
+                    of_stores.add(inner["source"])
+                elif inner.get("read_only") and (outer.get("read_only") or source.is_file()):
+                    continue  # nobody writes there, or it is a settings file
+                elif source.exists() or not outer.get("read_only"):  # Docker must be able to make the mount point
+                    sources.add(inner["source"])
+        return sources - of_stores
 
     def _replace(self, service: str, number: int, mount: Mount) -> Mount:
         kept = {key: mount[key] for key in ("type", "target", "read_only", "tmpfs", "volume") if mount.get(key)}
@@ -92,37 +126,17 @@ class Storage:
 
     def _gets_disk(self, name: str, mount: Mount) -> bool:
         """Whether a mount's power can be cut. The answer is the same for all mounts of one source."""
-        users = [(name, mount)]
-        if mount["source"]:
-            users = [(user, other) for user, other in self._written if _same_source(mount, other)]
-        if len({user for user, _ in users}) < len(users):
-            return False  # a container has it twice
-        writers = [user for user, other in users if not other.get("read_only")]
-        if all(replicas(self._project.services[writer]) > 1 for writer in writers):
+        if not mount["source"]:
+            return not mount.get("read_only") and replicas(self._project.services[name]) == 1
+        if _is_bind(mount) and os.path.isfile(mount["source"]):
             return False
-        if mount["type"] != "bind":
-            return True
-        return not os.path.isfile(mount["source"]) and not self._overlaps(mount, all(map(self._is_store, writers)))
-
-    def _overlaps(self, mount: Mount, is_of_a_store: bool) -> bool:
-        """Whether somebody may read, through another bind mount, what is written through this one, or the reverse."""
-        source = Path(mount["source"])
-        for user, other in self._written:
-            if other["type"] != "bind" or _same_source(mount, other):
-                continue
-            # An application that mounts the whole project does not use the database's directory in it.
-            if source.is_relative_to(other["source"]) and not is_of_a_store:
-                return True
-            is_settings_file = other.get("read_only") and os.path.isfile(other["source"])
-            if Path(other["source"]).is_relative_to(source) and not is_settings_file and not self._is_store(user):
-                return True
-        return False
+        return any(_same_source(mount, other) and not other.get("read_only") for _, other in self._written)
 
     def _is_store(self, name: str) -> bool:
         return bool(kind_by_image(self._project.services[name].get("image", "")))
 
     def _place_of(self, source: str) -> str:
-        """The path that the copy mounts in place of a shared or read-only directory or file of the host."""
+        """The path that the copy mounts in place of a file or a read-only directory of the host."""
         root = self._copied_root_of(source)
         if root is None:
             return source
@@ -138,6 +152,10 @@ class Storage:
             if mount["type"] == "bind" and not mount.get("read_only") and Path(source).is_relative_to(mount["source"]):
                 roots.append(str(mount["source"]))
         return min(roots, key=len, default=None)
+
+
+def _is_bind(mount: Mount) -> bool:
+    return bool(mount["type"] == "bind")
 
 
 def _same_source(one: Mount, other: Mount) -> bool:

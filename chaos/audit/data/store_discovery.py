@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from base64 import b64decode
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import PurePosixPath
 
@@ -14,7 +13,7 @@ from chaos.audit.data import stores
 from chaos.audit.data.purposes import CACHE_LABEL, purpose_of
 from chaos.audit.model import Store
 from chaos.machines.agent.host import HostError
-from chaos.machines.docker.sharing import Inspected
+from chaos.machines.docker.sharing import Inspected, overlapping
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import TABLE, Login, StoreClient, Usage
 from loadgen.custom.plugin import load_client
@@ -45,13 +44,21 @@ def has_mark(client: StoreClient, value: str) -> bool:
     return value in iter(lambda: client.invoke(Invocation("dequeue", TABLE)), None)
 
 
-def with_purpose(sandbox: Sandbox, service: str, store: Store) -> Store:
-    """The store with what it is for, as the commands that it has received so far show."""
+def message_of(error: Exception, sandbox: Sandbox) -> str:
+    """A driver's error as one line, without the project's secrets."""
+    return sandbox.project.redact(" ".join(str(error).split()) or repr(error))
+
+
+def usage_of(sandbox: Sandbox, service: str, store: Store) -> Usage:
+    """What the commands that a store has received so far show. Raises an error of its driver."""
+    if stores.client_of(store.kind).is_often_a_cache and store.settings is not None:
+        return connect(sandbox, service, store).usage()
+    return Usage()
+
+
+def with_purpose(sandbox: Sandbox, service: str, store: Store, usage: Usage) -> Store:
+    """The store with what it is for."""
     client = stores.client_of(store.kind)
-    usage = Usage()
-    if client.is_often_a_cache and store.settings is not None:
-        with suppress(Exception):  # each driver has its own; without statistics it is no cache
-            usage = connect(sandbox, service, store).usage()
     labels = sandbox.project.services[service].get("labels") or {}
     purpose = purpose_of(service, str(labels.get(CACHE_LABEL, "")), client, store.persistence, usage)
     is_queue = client.is_queue or bool(usage.queue_commands)
@@ -79,10 +86,9 @@ class StoreDiscovery:
         running = self._sandbox.running()
         disks = []
         for disk in set(self._sandbox.storage.disks_of(self._service)).intersection(mount_points(self._container)):
-            # A disk fault would miss the data in a mount below the disk.
-            has_mount_below = any(point.startswith(f"{disk}/") for point in destinations)
             is_shared = any(use.service in running for use in self._sandbox.storage.sharers(self._service, disk))
-            if not has_mount_below and not is_shared:
+            # A disk fault would miss the data in a mount below the disk.
+            if not overlapping(self._container, disk) and not is_shared:
                 disks.append(disk)
         if not directory:
             return self._fullest(sorted(disks))
@@ -110,8 +116,7 @@ class StoreDiscovery:
             except BadClient as error:  # its driver is missing
                 return Store(kind, cache=False, why_no_client=str(error))
             except Exception as error:  # each driver has its own
-                message = " ".join(str(error).split()) or repr(error)
-                errors.append(self._sandbox.project.redact(message))
+                errors.append(message_of(error, self._sandbox))
         return Store(kind, cache=False, why_no_client=f"no login from its environment can write: {errors[0]}")
 
     def _tried(self, store: Store) -> Store:

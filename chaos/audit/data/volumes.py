@@ -10,13 +10,12 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from chaos.audit import gaps
-from chaos.audit.copy.project import replicas
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
 from chaos.audit.gaps import Gap
 from chaos.audit.model import Layout, Volume
-from chaos.machines.docker.sharing import Inspected
+from chaos.machines.docker.sharing import Inspected, overlapping
 
 DATABASES_MAX = 20
 """For each volume."""
@@ -124,19 +123,18 @@ class VolumeSurvey:
     def _volume(self, name: str, container: Inspected, path: str, files: Sequence[File]) -> Volume | None:
         """None if its power cannot be cut by way of this service."""
         data = [file for file in files if file.is_data]
-        if replicas(self._sandbox.project.services[name]) > 1 and path in self._sandbox.storage.disks_of(name):
-            return None  # it has a disk because a single container writes to it as well
-        has_mount_below = any(mount["Destination"].startswith(f"{path}/") for mount in container["Mounts"])
-        if has_mount_below or path not in self._sandbox.storage.disks_of(name):
+        if path not in self._sandbox.storage.disks_of(name):
             if data:
                 self.gaps.append(gaps.of_volume_without_disk(name, path))
             return None
         databases = [file.path for file in data if file.is_sqlite][:DATABASES_MAX]
         intact = [database for database in databases if self._can_be_checked(name, container, database)]
         sharers = self._claim(name, path)
+        overlaps = overlapping(container, path)
+        self._claimed.update((name, point) for point in overlaps if not point.startswith(f"{path}/"))
         if data and self._layout.store_of(name) is None:  # a store has a gap of its own
             self._note_uncounted(name, path, data)
-        return Volume(path, tuple(sharers), tuple(intact), has_data=bool(data))
+        return Volume(path, tuple(sharers), tuple(intact), has_data=bool(data), overlaps=overlaps)
 
     def _note_uncounted(self, name: str, path: str, data: Sequence[File]) -> None:
         """Only a journey can say what a power cut has lost of an application's own files."""

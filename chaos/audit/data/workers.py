@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from chaos.audit import sockets
 from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.data.store_discovery import connect
+from chaos.audit.data.store_discovery import connect, message_of
 from chaos.audit.model import Layout, Link
 from loadgen.clients.base import Consumer
 
@@ -77,7 +77,7 @@ class Workers:
         try:
             consumers = connect(self._sandbox, queue, store).consumers(execute)
         except Exception as error:  # each driver has its own
-            self.unobservable[queue] = self._sandbox.project.redact(" ".join(str(error).split()) or repr(error))
+            self.unobservable[queue] = message_of(error, self._sandbox)
             return set()
         self.unobservable.pop(queue, None)
         return {(worker, queue) for worker in self._services_of(consumers) if worker != queue}

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from blackstart.errors import FaultRefused
 from blackstart.machine import Resource
-from chaos.machines.docker.sharing import SHARED_WITH, joined, mounting, name_of, names_beside
+from chaos.machines.docker.sharing import OVERLAPS, SHARED_WITH, joined, mounting, name_of, names_beside
 
 if TYPE_CHECKING:
     from chaos.machines.docker.containers import Containers
@@ -54,10 +54,12 @@ def refuse_shared_data(containers: Containers, kind: str, targets: Sequence[str]
     for name in targets:
         member = containers.nodes[name]
         target = next((found for found in running if found["Id"] == member.container), None)
-        if target is None or not member.settings.get(SHARED_WITH):
+        if target is None or not (member.settings.get(SHARED_WITH) or member.settings.get(OVERLAPS)):
             continue
         if kind not in ON_SHARED_DATA:
-            raise FaultRefused(f"{name} shares its data, which only {' and '.join(ON_SHARED_DATA)} allow")
+            raise FaultRefused(
+                f"the data of {name} is shared or overlaps, which only {' and '.join(ON_SHARED_DATA)} allow"
+            )
         spared = [other for other in mounting(target, running, member.data) if other["Id"] not in struck]
         if spared and kind == "power-off":  # a file system comes back only after all its users have let go of it
             raise FaultRefused(

@@ -22,7 +22,7 @@ from chaos.machines.docker import engine, own_disk
 from chaos.machines.docker.commands import begin_command
 from chaos.machines.docker.engine import STOPPED_TIMEOUT_S
 from chaos.machines.docker.health import OnDemandCheck, health_of
-from chaos.machines.docker.sharing import SHARED_WITH, Inspected, mounting, names_beside
+from chaos.machines.docker.sharing import OVERLAPS, SHARED_WITH, Inspected, mounting, names_beside
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.record import TargetRecord
 
@@ -63,7 +63,7 @@ def disk_of(api: Any, container: Inspected, node: MachineNode) -> tuple[str, str
             device = options.get("type") == "ext4" and "bind" not in options.get("o", "")
             volume = own_disk.Volume(mount["Source"], device, others)
     inside = mounts_of(container["State"]["Pid"])
-    why = own_disk.objection(data, inside, [*mounts_of(1), *mounts_of("self")], volume)
+    why = own_disk.objection(data, inside, [*mounts_of(1), *mounts_of("self")], volume, node.settings.get(OVERLAPS, ()))
     return ("", why) if why else (next(mount.source for mount in inside if mount.point == data), "")
 
 

@@ -7,7 +7,7 @@ host's. So the answer is no unless the kernel's mount tables prove otherwise; wh
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 
@@ -42,8 +42,13 @@ def mounts_in(mountinfo: str) -> list[Mount]:
     return found
 
 
-def objection(data: str, inside: Sequence[Mount], host: Sequence[Mount], volume: Volume | None) -> str:
-    """Why the file system at ``data`` must not be broken; empty if only this container uses it."""
+def objection(
+    data: str, inside: Sequence[Mount], host: Sequence[Mount], volume: Volume | None, overlaps: Collection[str] = ()
+) -> str:
+    """Why the file system at ``data`` must not be broken; empty if only this container uses it.
+
+    ``overlaps`` are the container's mount points that may lie below it, or show it a second time.
+    """
     # Only a mount point will do. A path below one could be a symbolic link, which the host resolves from its own root.
     there = [mount for mount in inside if mount.point == data]
     if len(there) != 1:
@@ -58,6 +63,8 @@ def objection(data: str, inside: Sequence[Mount], host: Sequence[Mount], volume:
     if mount.root != "/":
         return f"{data} is only a directory of {mount.source}"
     for other in inside:
+        if other.point in overlaps:
+            continue
         if other.point.startswith(f"{data}/"):
             return f"something else is mounted below it, at {other.point}"
         if other is not mount and other.number == mount.number:

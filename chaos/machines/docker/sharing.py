@@ -12,6 +12,8 @@ PROJECT, SERVICE = "com.docker.compose.project", "com.docker.compose.service"
 NAMESPACES = {"network": "NetworkMode", "processes": "PidMode"}
 SHARED_WITH = "data_shared_with"
 """The setting of a node that names the other users of its data volume."""
+OVERLAPS = "data_overlaps"
+"""The setting of a node that names its mounts below the data volume, and its other mounts of that volume."""
 
 
 def name_of(container: Inspected) -> str:
@@ -37,6 +39,17 @@ def _joins(mode: str, owner: Inspected) -> bool:
     """Whether a namespace mode ``container:X`` refers to ``owner``. Older engines keep X as a name or an id prefix."""
     how, _, whom = mode.partition(":")
     return how == "container" and (whom.lstrip("/") == name_of(owner) or owner["Id"].startswith(whom))
+
+
+def overlapping(container: Inspected, path: str) -> tuple[str, ...]:
+    """A container's mount points below its volume at ``path``, and those at which it has that volume again."""
+    names = {mount.get("Name") for mount in container["Mounts"] if mount["Destination"] == path} - {None}
+    points = []
+    for mount in container["Mounts"]:
+        point = mount["Destination"]
+        if point.startswith(f"{path}/") or (point != path and mount.get("Name") in names):
+            points.append(point)
+    return tuple(sorted(points))
 
 
 def mounting(target: Inspected, others: list[Inspected], path: str) -> list[Inspected]:

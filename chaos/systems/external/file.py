@@ -37,7 +37,7 @@ NODES_MAX = 200
 JOURNEYS_MAX = 20
 PLATFORMS = {"kubernetes": "workload"}
 """The sections that put all nodes on a platform, each with the field of a node that only it understands."""
-CONTAINERS_ONLY = ("recheck", "data_shared_with")
+CONTAINERS_ONLY = ("recheck", "data_shared_with", "data_overlaps")
 """The traits that only Docker's containers can have."""
 
 
@@ -81,6 +81,9 @@ class Traits(Strict):
     )
     data_shared_with: list[str] | None = Field(
         default=None, description="services or containers that also mount its data, and lose power with it"
+    )
+    data_overlaps: list[str] | None = Field(
+        default=None, description="its mount points that lie below data and keep their power, or show data again"
     )
     files: FilePatterns | None = None
     sidecars: list[str] | None = Field(default=None, description="services or containers that its faults may hit too")

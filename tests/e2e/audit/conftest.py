@@ -2,7 +2,7 @@ import secrets
 
 import pytest
 
-from tests.e2e.audit.images import stand_ins
+from tests.e2e.audit.images import rabbitmq_stand_in, stand_ins
 from tests.e2e.systems.conftest import Project
 from tests.helpers.blackstart import Blackstart
 
@@ -10,6 +10,11 @@ from tests.helpers.blackstart import Blackstart
 @pytest.fixture(scope="session")
 def images():
     yield from stand_ins()
+
+
+@pytest.fixture
+def rabbitmq_image():
+    yield from rabbitmq_stand_in()
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ PACKAGES = (
     "pip",
     "pg8000",
     "redis",
+    "pika",
     "scramp",
     "asn1crypto",
     "dateutil",
@@ -61,9 +62,30 @@ def build(base):
         for kind, text in DOCKERFILES.items():
             name = names[f"{kind.upper()}_IMAGE"] = f"stand-in/{kind}:{base.partition(':')[2]}"
             text = f"FROM {base}\n{text.format(postgresql=max(Path('/usr/lib/postgresql').iterdir()))}"
-            lines = list(api.build(fileobj=io.BytesIO(text.encode()), tag=name, rm=True, decode=True))
-            assert not any("error" in line for line in lines), lines
+            _build(api, name, text)
     return names
+
+
+def rabbitmq_stand_in():
+    """For a fixture. The audit needs rabbitmqctl."""
+    files = files_in("/bin/sh", "/usr/lib/erlang", "/usr/lib/rabbitmq/lib")
+    programs = ["erl", "escript", "basename", "dirname", "readlink", "df", "getconf"]
+    scripts = next(Path("/usr/lib/rabbitmq/lib").glob("*/sbin"))
+    for base in image_of(programs, files):
+        name = f"stand-in/rabbitmq:{base.partition(':')[2]}"
+        text = f"""FROM {base}
+            ENV HOME=/data PATH=$PATH:{scripts} RABBITMQ_MNESIA_BASE=/data/mnesia RABBITMQ_LOGS=-
+            ENV RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+S 1 -rabbit loopback_users []"
+            CMD ["rabbitmq-server"]"""
+        with engine.connect() as api:
+            _build(api, name, text)
+            yield name
+            api.remove_image(name)
+
+
+def _build(api, name, text):
+    lines = list(api.build(fileobj=io.BytesIO(text.encode()), tag=name, rm=True, decode=True))
+    assert not any("error" in line for line in lines), lines
 
 
 def stand_ins():

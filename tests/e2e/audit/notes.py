@@ -8,6 +8,7 @@ import sys
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 
@@ -17,6 +18,10 @@ def redis(*words):
         connection.sendall(" ".join(words).encode() + b"\r\n")
         if not connection.recv(1000):
             raise ConnectionResetError("redis has closed the connection")
+
+
+def file_of(text):
+    return Path(os.environ["DIRECTORY"], text.encode().hex())
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -34,6 +39,9 @@ class Handler(BaseHTTPRequestHandler):
                 self.answer(200, "")
             except OSError:
                 self.answer(503, "")
+        elif url.path == "/notes" and "DIRECTORY" in os.environ:
+            file = file_of(parse_qs(url.query).get("text", [""])[0])
+            self.answer(200, file.read_text() if file.exists() else "")
         elif url.path == "/notes":
             rows = database.execute("SELECT text FROM notes WHERE text = ?", parse_qs(url.query).get("text", [""]))
             self.answer(200, json.dumps(rows.fetchall()))
@@ -42,7 +50,10 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         text = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        database.execute("INSERT INTO notes VALUES (?)", [text])
+        if "DIRECTORY" in os.environ:
+            file_of(text).write_text(text)
+        else:
+            database.execute("INSERT INTO notes VALUES (?)", [text])
         self.answer(201, "")
 
     def answer(self, status, body, **headers):
@@ -69,10 +80,42 @@ def consume():
             time.sleep(0.2)
 
 
-if sys.argv[1:] == ["worker"]:
+def poll():
+    """It ends at the first error after a success."""
+    while not succeeds(lambda: redis("PING")):
+        time.sleep(0.2)
+    while succeeds(lambda: redis("GET", "job")):
+        time.sleep(0.2)
+
+
+def subscribe():
+    import pika
+
+    def connect():
+        channel = pika.BlockingConnection(pika.ConnectionParameters("rabbitmq")).channel()
+        channel.queue_declare("jobs")
+        channel.basic_consume("jobs", print)
+        channels.append(channel)
+
+    channels = []
+    while not channels or "RECONNECT" in os.environ:
+        if succeeds(connect):
+            succeeds(channels[-1].start_consuming)
+        time.sleep(0.5)
+
+
+def succeeds(call):
+    try:
+        call()
+    except Exception:
+        return False
+    return True
+
+
+if sys.argv[1:]:
     with open("/tmp/worker.log", "w") as log:
         print("starting", file=log)
-    threading.Thread(target=consume).start()
+    threading.Thread(target={"worker": consume, "poller": poll, "subscriber": subscribe}[sys.argv[1]]).start()
     threading.Event().wait()
 database = sqlite3.connect(os.environ.get("DATABASE", ":memory:"), isolation_level=None)
 database.execute(f"PRAGMA synchronous = {os.environ.get('SYNCHRONOUS', 'EXTRA')}")

@@ -59,6 +59,29 @@ def test_a_journey_finds_what_sqlite_loses_on_a_volume_that_two_services_share(p
     assert (code, "synchronous=EXTRA" in found["loss:web"]["remedy"]) == (1, True)
 
 
+@pytest.mark.parametrize(
+    ("volumes", "database", "settings"),
+    [
+        (["./site:/site", "/site/modules"], "/site/notes.db", {}),
+        (["./site:/site", "./site/data:/data"], "/site/data/notes.db", {}),
+        (["data:/data"], "/data/notes.db", {"scale": 2}),
+    ],
+    ids=["mount-below", "mounted-twice", "replicas"],
+)
+def test_a_volume_loses_power_however_it_is_mounted(project, volumes, database, settings):
+    (project.folder / "site/data").mkdir(parents=True)
+    web = notes(*volumes, DATABASE=database, SYNCHRONOUS="OFF") | settings
+    code, found, _ = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes,disk-full:web", web=web)
+    assert (code, "loss:web" in found) == (1, True)
+    assert not list((project.folder / "site").rglob("*.db"))
+
+
+def test_a_journey_judges_a_volume_with_a_new_file_for_each_write(project):
+    web = notes("data:/data", DIRECTORY="/data")
+    code, found, result = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes", web=web)
+    assert (code, list(found), [gap for gap in result["untested"] if "volume" in gap["id"]]) == (1, ["loss:web"], [])
+
+
 def test_data_that_is_safe_is_called_so(project):
     web = notes("data:/data", DATABASE="/data/notes.db")
     only = "--only=recreate,power-off:web:writes,and-restart"
@@ -90,6 +113,24 @@ def test_a_queue_is_no_cache_and_its_worker_must_take_jobs_again(project):
     code, found, _ = audit(project, "--url=/enqueue", only, "--recovery=15", **services)
     assert (code, list(found)) == (1, ["loss:redis", "down:worker:after:redis"])
     assert "the consumer gives up" in found["down:worker:after:redis"]["log"]
+
+
+def test_a_worker_that_polls_a_store_must_poll_again(project):
+    services = {"web": notes(), "worker": notes(command="poller", ports=()), "redis": REDIS}
+    code, found, _ = audit(project, "--url=/ready", "--only=restart:redis", "--recovery=15", **services)
+    assert (code, "down:worker:after:redis" in found) == (1, True)
+
+
+@needs("rabbitmq-server")
+def test_a_consumer_of_rabbitmq_must_subscribe_again(project, rabbitmq_image):
+    services = {
+        "web": notes(),
+        "fragile": notes(command="subscriber", ports=()),
+        "patient": notes(command="subscriber", ports=(), RECONNECT="yes"),
+        "rabbitmq": {"image": rabbitmq_image, "hostname": "rabbitmq", "volumes": ["data:/data"]},
+    }
+    code, found, _ = audit(project, "--only=restart:rabbitmq", "--recovery=30", **services)
+    assert (code, list(found)) == (1, ["down:fragile:after:rabbitmq"])
 
 
 def test_the_load_goes_where_a_proxy_that_is_left_out_would_send_it_and_follows_the_redirect(project):

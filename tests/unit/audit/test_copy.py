@@ -134,13 +134,14 @@ def test_what_compose_prints_without_quotes_stays_text(text):
     }  # fmt: skip
 
 
-def test_a_shared_volume_gets_one_disk_unless_only_replicas_write_to_it(project):
+def test_a_shared_volume_gets_one_disk(project):
     text = """services:
         web: {image: x, volumes: ["data:/data", "/scratch"]}
         proxy: {image: x, volumes: ["data:/srv:ro"]}
-        worker: {image: x, scale: 2, volumes: ["jobs:/jobs"]}"""
+        worker: {image: x, scale: 2, volumes: ["jobs:/jobs", "/own"]}"""
     storage = documents(project(text))[2]
-    assert [storage.disks_of(name) for name in ("web", "proxy", "worker")] == [["/data", "/scratch"], [], []]
+    assert [storage.disks_of(name) for name in ("web", "proxy", "worker")] == [["/data", "/scratch"], [], ["/jobs"]]
+    assert storage.sharers("worker", "/jobs") == [("worker", "/jobs", True)]
     assert storage.sharers("web", "/data") == [("proxy", "/srv", False)]
     assert [storage.mounts["web"][1]["source"]] == storage.anonymous_disks
 
@@ -178,7 +179,7 @@ def test_names_drivers_and_addresses_are_replaced(project):
     assert web["networks"]["back"] == {"aliases": ["front"]}
 
 
-def test_writable_bind_mounts_are_copies_that_overlap_as_the_originals_do(project, tmp_path):
+def test_directories_have_disks_that_overlap_as_the_originals_do(project, tmp_path):
     for name in ("app/static", "app/pg", "conf"):
         (tmp_path / name).mkdir(parents=True)
     (tmp_path / "link").symlink_to(tmp_path / "app")
@@ -188,10 +189,29 @@ def test_writable_bind_mounts_are_copies_that_overlap_as_the_originals_do(projec
         db: {image: postgres, volumes: [HERE/app/pg:/pg/]}
         cache: {image: redis, tmpfs: /scratch}"""
     storage = documents(project(text), {"db": ["/pg"], "cache": ["/data", "/scratch"]})[2]
-    sources = [it["source"].removeprefix(f"{tmp_path}/") for name in ("web", "proxy") for it in storage.mounts[name]]
-    assert sources == ["copy/0", "copy/0/static", "conf", "copy/1"]
-    assert (storage.disks_of("db"), storage.disks_of("cache")) == (["/pg"], ["/data"])
-    assert list(storage.disks.values()) == [f"{tmp_path}/app/pg", ""]
+    assert [storage.disks_of(name) for name in ("web", "db", "cache")] == [["/app", "/app/static"], ["/pg"], ["/data"]]
+    assert storage.sharers("web", "/app/static") == [("proxy", "/srv", False)]
+    assert list(storage.disks.values()) == [f"{tmp_path}/app", f"{tmp_path}/app/static", f"{tmp_path}/app/pg", ""]
+    assert [mount["source"] for mount in storage.mounts["proxy"][1:]] == [f"{tmp_path}/conf", f"{tmp_path}/copy/0"]
+
+
+@pytest.mark.parametrize(
+    ("web", "other", "targets"),
+    [
+        ("HERE:/app", "HERE/file:/file", ["/app", "/app/file"]),
+        ("HERE:/app", "HERE/file:/file:ro", ["/app"]),
+        ("HERE:/app, /app/media", "HERE/media/small:/small", ["/app", "/app/media"]),
+        ("HERE:/app, HERE/media:/app/media", "HERE/media:/srv", ["/app", "/app/media"]),
+        ("HERE:/app:ro", "HERE/media:/srv", ["/app", "/app/media"]),
+        ("HERE:/app:ro", "HERE/absent:/srv", ["/app"]),
+    ],
+)
+def test_a_service_sees_within_its_directory_what_another_mounts(project, tmp_path, web, other, targets):
+    (tmp_path / "media/small").mkdir(parents=True)
+    (tmp_path / "file").touch()
+    storage = documents(project(f"services: {{web: {{volumes: [{web}]}}, other: {{volumes: [{other}]}}}}"))[2]
+    assert [mount["target"] for mount in storage.mounts["web"]] == targets
+    assert all(mount.get("read_only", False) == web.endswith(":ro") for mount in storage.mounts["web"])
 
 
 @pytest.mark.parametrize(("for_compose_1", "option"), [(False, {"create_host_path": False}), (True, None)])

@@ -6,7 +6,9 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 
 from canaries.alarms import OF, REGIONAL, ZONE, AlarmChange, RefusalRule, Rule, alarms_for, refusal_rules, rules_for
 from canaries.availability import Sample, Window, Windows
+from canaries.config import Endpoint
 from canaries.outage import OUTAGE_S, TotalOutage
+from canaries.services.conditions import Conditions
 from canaries.sources.counts import result_of
 from canaries.watchdog import Watchdog
 from reports.rundir.probes import Probe
@@ -17,7 +19,7 @@ class AlarmBoard:
     ``grace_s`` for answers. ``each`` is the word for a zone in alarm names. ``rules`` replace the defaults at
     ``threshold``. ``judged`` gets each closed window before the alarms do. ``excusing`` adds alarms for client errors
     and throttles, a ``watchdog`` its own. With ``early`` and no ``rules``, a total outage fires before its windows
-    end."""
+    end. ``services`` are the endpoints other than DynamoDB's; ``limits_ms`` are those of latency to count by."""
 
     def __init__(
         self,
@@ -33,20 +35,29 @@ class AlarmBoard:
         early: bool = False,
         watchdog: Watchdog | None = None,
         judged: Callable[[Window], object] = lambda window: None,
+        services: Sequence[Endpoint] = (),
+        limits_ms: Collection[float] = (),
     ) -> None:
         self.zones = tuple(sorted(zones))
         self.each = each
         self.grace_s = grace_s
         self.threshold = threshold
         self._judged = judged
-        self.windows = Windows(begin_s, window_s)
+        self.windows = Windows(begin_s, window_s, limits_ms)
         self.own = bool(rules)
-        besides = refusal_rules(self.zones, threshold) if excusing else ()
+        self.services = {endpoint.az: endpoint for endpoint in services}
+        self.conditions = Conditions(services)
+        besides = refusal_rules(set(self.zones) - self.services.keys(), threshold) if excusing else ()
         self.watchdog = watchdog
         self.alarms = alarms_for([*(rules or rules_for(self.zones, threshold, each)), *besides])
         self.alarms += watchdog.alarms if watchdog else ()
+        self.alarms += self.conditions.alarms
+        self._by_name = {alarm.rule.name: alarm for alarm in self.alarms}
         self._outage = TotalOutage(self.zones) if early and not rules and OF * window_s > OUTAGE_S else None
-        self._outage_seen = False
+        self._own_outages = {name: TotalOutage([name]) for name in self.services}
+        """A service does not wait for the others to fail, too."""
+        self._out: dict[str, bool] = {}
+        """By alarm, whether the latest probes show a total outage."""
         self.last: Window | None = None
         """The newest window that was judged."""
 
@@ -56,7 +67,15 @@ class AlarmBoard:
         if self.windows.add(sample) and self.watchdog is not None:
             self.watchdog.probed(probe.az, probe.endpoint_az)
         if self._outage is not None:
-            self._outage_seen = self._outage.take(probe)
+            self._take_early(probe, self._outage)
+
+    def _take_early(self, probe: Probe, outage: TotalOutage) -> None:
+        own = f"cfa-{self.each}-{probe.endpoint_az}"
+        self._out[REGIONAL] = outage.take(probe)
+        if probe.endpoint_az in self._own_outages:
+            self._out[own] = self._own_outages[probe.endpoint_az].take(probe)
+        elif len(self.zones) == 1:
+            self._out[own] = self._out[REGIONAL]
 
     def tick(self, now_s: float) -> list[AlarmChange]:
         """Close finished windows and evaluate the alarms on them; return the alarms that fired or cleared."""
@@ -69,12 +88,10 @@ class AlarmBoard:
 
     def _early_changes(self, now_s: float) -> list[AlarmChange]:
         """On a total outage, fire now the alarms that its windows would fire later, so receivers are notified once."""
-        if not self._outage_seen:
-            return []
-        self._outage_seen = False
-        names = {REGIONAL, *(f"cfa-{self.each}-{zone}" for zone in self.zones if len(self.zones) == 1)}
+        names = [name for name, is_out in self._out.items() if is_out and name in self._by_name]
+        self._out.clear()
         why = f"every probe has failed for {OUTAGE_S:g} s"
-        return [one for alarm in self.alarms if alarm.rule.name in names for one in alarm.switch(True, now_s, why)]
+        return [change for name in names for change in self._by_name[name].switch(True, now_s, why)]
 
     def _evaluate(self, window: Window) -> list[AlarmChange]:
         changes: list[AlarmChange] = []
@@ -113,6 +130,7 @@ class AlarmBoard:
         """The settings needed to check the alarms after the run."""
         own = [{"name": alarm.rule.name, "az": alarm.rule.zone} for alarm in self.alarms] if self.own else None
         refusals = {alarm.rule.name: alarm.rule.zone for alarm in self.alarms if isinstance(alarm.rule, RefusalRule)}
+        conditions = {alarm.rule.name: alarm.rule.zone for alarm in self.conditions.alarms}
         return {
             "begin_boot": self.windows.begin_s,
             "window_s": self.windows.length_s,
@@ -122,6 +140,9 @@ class AlarmBoard:
             **({} if own is None else {"alarms": own}),
             **({"refusal_alarms": refusals} if refusals else {}),
             **({"watchdog_alarms": [alarm.rule.name for alarm in self.watchdog.alarms]} if self.watchdog else {}),
+            **({"condition_alarms": conditions} if conditions else {}),
+            **({"steps": {name: dict(one.steps) for name, one in self.services.items()}} if self.services else {}),
+            **({"limits_ms": self.windows.limits_ms} if self.windows.limits_ms else {}),
             **({"outage_s": OUTAGE_S} if self._outage else {}),
         }
 

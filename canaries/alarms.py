@@ -56,9 +56,12 @@ class Rule:
     annotations: Mapping[str, str] = field(default_factory=dict)
     alert: str = ""
     """The name in the rules file, where one rule makes several alarms."""
+    within_ms: float | None = None
+    """Only an answer that takes no longer is good."""
 
     def heeded(self, window: Window) -> Window:
-        """Filter a window's probe counts to this alarm rule's zones and operations."""
+        """Filter a window's probe counts to this alarm rule's zones, operations and limit of latency."""
+        window = window.within(self.within_ms)
         return window.only(self.zones, self.operations) if self.zones or self.operations else window
 
     def measure(self, window: Window) -> float | None:

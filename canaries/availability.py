@@ -9,9 +9,10 @@ import math
 import statistics
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
+from itertools import product
 from typing import Final, NamedTuple
 
-from canaries.sources.counts import REFUSALS, Result
+from canaries.sources.counts import REFUSALS, RESULTS, Result
 
 Place = tuple[str, str]
 """The canary's zone and the endpoint's zone."""
@@ -73,21 +74,32 @@ class Window:
     cells: dict[Cell, Timed] = field(default_factory=dict)
     results: dict[tuple[str, str, Result], int] = field(default_factory=dict)
     """By endpoint's zone, operation and result; a window that was stored has none."""
+    by_limit: dict[float, Window] = field(default_factory=dict)
+    """For some limits in milliseconds: the same probes, of which only those that took no longer are good."""
+    canaries: set[str] = field(default_factory=set)
+    operations: set[str] = field(default_factory=set)
+    """With these two, one zone's counts are found without a search through thousands."""
+
+    def __post_init__(self) -> None:
+        self.canaries.update(canary for canary, _ in self.counts)
+        self.operations.update(op for _, _, op in self.cells)
 
     def add(self, sample: Sample) -> None:
-        cell = self.cells.setdefault((sample.canary, sample.zone, sample.op), Timed())
-        for count in (self.counts.setdefault((sample.canary, sample.zone), Count()), cell):
-            count.sent += 1
-            count.good += sample.good
+        cell = (sample.canary, sample.zone, sample.op)
+        self.put(cell, 1, sample.good)
+        for limit_ms, window in self.by_limit.items():
+            window.put(cell, 1, sample.good and sample.ms <= limit_ms)
         if sample.good and sample.result not in REFUSALS:
-            cell.times_ms.append(sample.ms)
+            self.cells[cell].times_ms.append(sample.ms)
         if sample.result is not None:
             key = (sample.zone, sample.op, sample.result)
             self.results[key] = self.results.get(key, 0) + 1
 
     def put(self, cell: Cell, sent: int, good: int) -> None:
         """Add already aggregated probe counts."""
-        canary, zone, _ = cell
+        canary, zone, op = cell
+        self.canaries.add(canary)
+        self.operations.add(op)
         for count in (self.counts.setdefault((canary, zone), Count()), self.cells.setdefault(cell, Timed())):
             count.sent += sent
             count.good += good
@@ -95,14 +107,22 @@ class Window:
     def only(self, zones: Collection[str], operations: Collection[str]) -> Window:
         """A copy of the window's counts, without latencies, filtered by zone and operation (empty means all)."""
         found = Window(self.begin_s, self.end_s)
-        for cell, count in self.cells.items():
-            if (not zones or cell[1] in zones) and (not operations or cell[2] in operations):
-                found.put(cell, count.sent, count.good)
+        cells = product(self.canaries, set(zones), self.operations) if zones else self.cells
+        for cell in cells:
+            if cell in self.cells and (not operations or cell[2] in operations):
+                found.put(cell, self.cells[cell].sent, self.cells[cell].good)
         return found
+
+    def within(self, limit_ms: float | None) -> Window:
+        """The window in which only answers within a limit are good. It has no data if that limit was not measured."""
+        if limit_ms is None:
+            return self
+        return self.by_limit.get(limit_ms) or Window(self.begin_s, self.end_s)
 
     def moved(self, by_s: float) -> Window:
         """A copy of the window with its start and end shifted by ``by_s`` seconds."""
-        return replace(self, begin_s=self.begin_s + by_s, end_s=self.end_s + by_s)
+        by_limit = {limit_ms: window.moved(by_s) for limit_ms, window in self.by_limit.items()}
+        return replace(self, begin_s=self.begin_s + by_s, end_s=self.end_s + by_s, by_limit=by_limit)
 
     @property
     def sent(self) -> int:
@@ -128,13 +148,17 @@ class Window:
         The median, because a zone that is cut off must raise its own alarm and not those of the zones that its canary
         can no longer reach. Of two canaries the worse one counts.
         """
-        seen = [count.share for (_, where), count in sorted(self.counts.items()) if where == zone and count.sent]
-        return statistics.median_low([share for share in seen if share is not None]) if seen else None
+        seen = [share for canary in self.canaries if (share := self.through(canary, zone)) is not None]
+        return statistics.median_low(seen) if seen else None
 
     def accepted(self, zone: str | None) -> float | None:
         """The share of the requests to a zone's endpoint that met neither a client error nor a throttle."""
-        there = [(result, count) for (where, _, result), count in self.results.items() if where == zone]
-        return _share(Count(count, 0 if result in REFUSALS else count) for result, count in there)
+        total = Count()
+        for op, result in product(self.operations, RESULTS):
+            count = self.results.get((zone or "", op, result), 0)
+            total.sent += count
+            total.good += 0 if result in REFUSALS else count
+        return total.share
 
 
 def _share(counts: Iterable[Count]) -> float | None:
@@ -146,13 +170,17 @@ def _share(counts: Iterable[Count]) -> float | None:
 
 
 class Windows:
-    """Groups probes into consecutive windows of ``length_s`` seconds from ``begin_s``, ignoring earlier probes."""
+    """Groups probes into consecutive windows of ``length_s`` seconds from ``begin_s``, ignoring earlier probes.
 
-    def __init__(self, begin_s: float, length_s: float) -> None:
+    Each also counts the answers within each of ``limits_ms``.
+    """
+
+    def __init__(self, begin_s: float, length_s: float, limits_ms: Collection[float] = ()) -> None:
         if length_s <= 0:
             raise ValueError("a window lasts longer than 0 s")
         self.begin_s = begin_s
         self.length_s = length_s
+        self.limits_ms = sorted(set(limits_ms))
         self.closed = 0
         self.late = 0
         """Probes that came after their window had been judged: counted, never hidden."""
@@ -183,5 +211,8 @@ class Windows:
         return [replace(window, end_s=min(window.end_s, now_s)) for _, window in sorted(self._open.items())]
 
     def _window(self, number: int) -> Window:
-        begin = self.begin_s + number * self.length_s
-        return self._open.setdefault(number, Window(begin, begin + self.length_s))
+        if number not in self._open:
+            begin_s = self.begin_s + number * self.length_s
+            by_limit = {limit_ms: Window(begin_s, begin_s + self.length_s) for limit_ms in self.limits_ms}
+            self._open[number] = Window(begin_s, begin_s + self.length_s, by_limit=by_limit)
+        return self._open[number]

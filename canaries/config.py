@@ -12,7 +12,10 @@ from loadgen.address import Timeouts
 from loadgen.fleet import Credentials
 from loadgen.profiles import OpName
 from reports.rundir.layout import replace_file
+from reports.rundir.probes import ProbeOp
 
+SERVICES = "services"
+"""The name of the process that probes all endpoints other than DynamoDB's, and of its files."""
 EXIT_OK, EXIT_CONFIG, EXIT_FAILED = 0, 2, 4
 TABLE = "blackstart-canaries"
 CANARY = "here"
@@ -46,6 +49,14 @@ class Endpoint(msgspec.Struct, frozen=True):
     """Overrides the canary's table."""
     denied: tuple[OpName, ...] = ()
     """Operations that the canary's credentials are not allowed to use here."""
+    steps: tuple[tuple[ProbeOp, str], ...] = ()
+    """Of a service other than DynamoDB: each kind of probe, with the user's words for it, such as ``POST /orders``."""
+
+    def probed_with(self, operations: Iterable[str]) -> list[str]:
+        """The kinds of probe that it gets from canaries which send these ``operations`` to DynamoDB."""
+        if self.steps:
+            return [op for op, _ in self.steps]
+        return [op for op in operations if op not in self.lacks]
 
     def is_read_only(self, operations: Iterable[OpName]) -> bool:
         """Whether this endpoint denies writes, so that canaries send it only the reads among ``operations``."""
@@ -116,6 +127,11 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
     @property
     def timeouts(self) -> Timeouts:
         return Timeouts(self.timeout_s, self.timeout_s)
+
+    @property
+    def limit_s(self) -> float:
+        """How long a whole probe may take."""
+        return self.overdue_s or self.timeouts.attempt_s
 
     def credentials(self) -> Credentials:
         try:

@@ -27,30 +27,29 @@ from gevent.pool import Group
 
 from blackstart._shared.aws.signing import Signer
 from blackstart._shared.open_files import raise_open_files_limit
+from blackstart._shared.web.timing import Stopwatch
 from canaries.availability import OVERDUE
 from canaries.config import (
     EXIT_CONFIG,
     EXIT_FAILED,
     EXIT_OK,
-    OWNER,
     RENEWED,
     CanaryConfig,
     CanaryConfigError,
     load,
     read_credentials,
 )
+from canaries.owner import OwnerWatch
 from canaries.plan import Judged, Round, Rounds
 from canaries.sources.counts import REFUSALS, result_of
 from loadgen.address import Address
-from loadgen.client import LoadClient, MaybeSent, NotSent, Stopwatch
+from loadgen.client import LoadClient, MaybeSent, NotSent
 from loadgen.fleet import Credentials
 from loadgen.plan import PlannedOperation
 from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe, ProbeLog
 
-HEED_S = 1.0
-"""Interval between checks of the owner file."""
 SPREAD_S = 1.0
 """Rounds of one interval are staggered over this time, so that queueing does not inflate latencies."""
 
@@ -114,22 +113,9 @@ class Canary:
         self._running.join(timeout=self.config.timeouts.attempt_s + 0.5)
 
     def _heed(self) -> None:
-        """Stop the canary once its controller is replaced, or stops sending heartbeats and may have been killed.
-
-        Counts polls without a change, not time, so a clock step or a paused machine does not stop the canary.
-        """
-        owner = Path(self.config.record).parent / OWNER
-        touched, looks, pause_s = 0, 0, min(HEED_S, self.config.unjudged_s / 4)
-        while not self._stopped.wait(pause_s):
-            try:
-                wanted, now = owner.read_text() == self.config.owner, owner.stat().st_mtime_ns
-            except OSError:
-                wanted, now = False, touched
-            touched, looks = now, looks + 1 if now == touched else 0
-            if not wanted:
-                self.farewell = "other canaries have taken its place"
-            elif looks * pause_s >= self.config.unjudged_s:
-                self.farewell = f"its probes have not been read for {self.config.unjudged_s:g} s"
+        owner = OwnerWatch(self.config)
+        while not self._stopped.wait(owner.pause_s):
+            self.farewell = owner.farewell()
             if self.farewell:
                 self.stop()
             self._renew()

@@ -13,8 +13,20 @@ from typing import Any, NamedTuple
 import msgspec
 
 from canaries.availability import RECORD_S, overdue_after
-from canaries.config import GAME_DAY, OWNER, RENEWED, UNJUDGED_S, CanaryConfig, Endpoint, Probing, write_credentials
+from canaries.config import (
+    GAME_DAY,
+    OWNER,
+    RENEWED,
+    SERVICES,
+    UNJUDGED_S,
+    CanaryConfig,
+    Endpoint,
+    Probing,
+    write_credentials,
+)
+from canaries.services.orders import ServiceOrders
 from loadgen.fleet import Credentials, Driver, Launcher, log_tail
+from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, parse_probe
 from reports.rundir.tail import Tail
 
@@ -39,6 +51,7 @@ class CanaryFleet:
 
     ``mount`` is what a canary's container must see: the run directory. Credentials stay in their file only until every
     canary has read them. ``apart``: the endpoints are databases of their own. ``window_s`` is that of the alarms.
+    ``services`` are the orders for the endpoints other than DynamoDB's, which have one more process.
     """
 
     def __init__(
@@ -60,6 +73,7 @@ class CanaryFleet:
         plant: CanaryPlant | None = None,
         unjudged_s: float = UNJUDGED_S,
         program: str = "canaries.driver",
+        services: ServiceOrders | None = None,
     ) -> None:
         if not zones or not endpoints:
             raise CanaryFailed("canaries need at least one zone and one endpoint")
@@ -77,11 +91,20 @@ class CanaryFleet:
         self.probing = probing
         self.plant = plant
         self.unjudged_s = unjudged_s
-        self.program = program
+        self.events: list[dict[str, Any]] = []
+        """The conditions and notes that the canaries have recorded, until the reader removes them."""
+        self._services = services
+        self._programs: dict[str, str] = {}
+        """By the name of each process, which is also that of its files."""
+        if not all(endpoint.steps for endpoint in endpoints):
+            self._programs = dict.fromkeys(self.zones, program)
+        if services is not None:
+            self._programs[SERVICES] = "canaries.services.driver"
         self.finished: dict[str, dict[str, Any]] = {}
         self._ready: set[str] = set()
         self._credentials = credentials
         self._secret = directory / ".secret"
+        self._orders = directory / ".orders"
         # Distinct between two flocks on one table, so that neither finds the other's values under its keys.
         self._unique = f"{time.time_ns() // 1_000_000:x}"
         self._drivers: dict[str, Driver] = {}
@@ -96,15 +119,17 @@ class CanaryFleet:
         """Start every canary; returns at once."""
         self.directory.mkdir(parents=True, exist_ok=True)
         write_credentials(self._secret, self._credentials)
+        if self._services is not None:
+            replace_file(self._orders, msgspec.json.encode(self._services), mode=0o600)
         (self.directory / OWNER).write_text(self._unique)
-        for index, az in enumerate(self.zones):
+        for index, (az, program) in enumerate(self._programs.items()):
             config = self.directory / f"{az}.json"
             config.write_bytes(msgspec.json.encode(self._config(index, az)))
             # What an earlier canary left in this directory is not ours to count again.
             record = self.directory / f"{az}.jsonl"
             self._tails[az] = Tail(record, last_bytes=0 if record.exists() else None)
             self._tails[az].lines()
-            argv = ["python", "-m", self.program, "--config", str(config)]
+            argv = ["python", "-m", program, "--config", str(config)]
             mounts = [self.mount]
             if self.plant is not None:
                 argv += ["--plant", str(self.plant.directory / self.plant.module)]
@@ -112,11 +137,12 @@ class CanaryFleet:
             self._drivers[az] = launcher(az, argv, mounts=mounts, log=self.directory / f"{az}.log")
 
     def _config(self, index: int, az: str) -> CanaryConfig:
+        has_services = self._services is not None and az == SERVICES
         return CanaryConfig(
-            az=az,
+            az=self.zones[0] if has_services else az,
             name=f"canary-{self._unique}-{az}",
-            endpoints=self.endpoints,
-            credentials_file=str(self._secret),
+            endpoints=tuple(endpoint for endpoint in self.endpoints if bool(endpoint.steps) == has_services),
+            credentials_file=str(self._orders if has_services else self._secret),
             table=self.table,
             record=str(self.directory / f"{az}.jsonl"),
             interval_s=self.interval_s,
@@ -136,9 +162,10 @@ class CanaryFleet:
         deadline = time.monotonic() + limit_s
         while True:
             self.probes()
-            waiting = [az for az in self.zones if az not in self._ready]
+            waiting = [az for az in self._programs if az not in self._ready]
             if not waiting:
                 self._secret.unlink(missing_ok=True)
+                self._orders.unlink(missing_ok=True)
                 return
             for az in waiting:
                 if (code := self._drivers[az].poll()) is not None:
@@ -162,7 +189,7 @@ class CanaryFleet:
         """The probes recorded since the last call. Events of the drivers are kept aside."""
         self.beat()
         found: list[Probe] = []
-        for az in self.zones:
+        for az in self._programs:
             if self.keep_bytes:
                 self._trim_log(az)
             for line in self._tails[az].lines() if az in self._tails else ():
@@ -173,6 +200,8 @@ class CanaryFleet:
                     self._ready.add(az)
                 elif entry["event"] == "finished":
                     self.finished[az] = entry
+                elif entry["event"] in ("condition", "note"):
+                    self.events.append(entry)
         return found
 
     def died(self) -> str | None:
@@ -200,7 +229,7 @@ class CanaryFleet:
 
     def kill(self) -> None:
         """End every canary without waiting; idempotent."""
-        for file in (self._secret, *(self.directory / f"{RENEWED}{az}" for az in self.zones)):
+        for file in (self._secret, self._orders, *(self.directory / f"{RENEWED}{az}" for az in self.zones)):
             file.unlink(missing_ok=True)
         for driver in self._drivers.values():
             if driver.poll() is None:

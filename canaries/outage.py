@@ -20,13 +20,17 @@ class TotalOutage:
         """When the newest good probe was sent."""
         self._failed_s: dict[str, tuple[float, float]] = {}
         """By zone, when the first and the last failed probe after that were sent."""
+        self._out: set[str] = set()
 
     def take(self, probe: Probe) -> bool:
         """Note one probe; returns whether there is a total outage now."""
         if probe.good:
             self._good_s = max(self._good_s, probe.boot)
             self._failed_s.clear()
+            self._out.clear()
         elif probe.boot > self._good_s:
             first, last = self._failed_s.get(probe.endpoint_az, (probe.boot, probe.boot))
             self._failed_s[probe.endpoint_az] = (min(first, probe.boot), max(last, probe.boot))
-        return {zone for zone, (first, last) in self._failed_s.items() if last - first >= OUTAGE_S} >= self._zones
+            if max(last, probe.boot) - min(first, probe.boot) >= OUTAGE_S:
+                self._out.add(probe.endpoint_az)
+        return self._out >= self._zones

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -27,7 +28,7 @@ class Overview:
     ) -> None:
         self.phases = RecentPhases()
         self.newest: dict[str, SourceReading] = {}
-        self._labels = {one.az: Labels(one.service, one.table or table, one.zone, one.az) for one in endpoints}
+        self._labels = {one.az: Labels(one.service, _table_of(one, table), one.zone, one.az) for one in endpoints}
         self._store = Store(directory / FILE)
         opened = {source.name: _opened(source) for source in sources}
         self.sources = tuple(opened)
@@ -36,6 +37,7 @@ class Overview:
     def add(self, window: Window, end_wall: float) -> None:
         """Store a window of the canaries, and ask the other sources about the same time."""
         span, counts = Span(window.begin_s, window.end_s, end_wall), Counts()
+        counts.labels_max = math.inf  # the watch file limits them
         for (endpoint, op, result), count in window.results.items():
             counts.add(self._labels[endpoint]._replace(operation=op), result, count)
         self._keep(span.reading(CANARIES, counts))
@@ -55,6 +57,10 @@ class Overview:
         self._store.add(reading)
         self.newest[reading.source] = reading
         return reading
+
+
+def _table_of(endpoint: Endpoint, default: str) -> str:
+    return "" if endpoint.steps else endpoint.table or default
 
 
 def _opened(source: SecondSource) -> Source:

@@ -28,6 +28,11 @@ ALL_OPERATIONS: Final[dict[OpName, str]] = {
 OPERATIONS: Final = {op: name for op, name in ALL_OPERATIONS.items() if op not in ("query", "transaction")}
 """What it tries without a watch file."""
 STEPS: Final = tuple(OPERATIONS)
+SERVICE_STEPS: Final = ("request", "write", "read")
+"""The probes that only other services than DynamoDB get. Journeys also ``delete``."""
+PROBE_NAMES: Final[dict[str, str]] = {step: step for step in SERVICE_STEPS}
+"""Every kind of probe, and what people call it."""
+PROBE_NAMES.update(ALL_OPERATIONS.items())
 READS: Final = ("get", "eget", "query")
 KEYS: Final = 7
 """Keys a canary goes through: spread over the partitions, and no multiple of a usual number of endpoints, so that

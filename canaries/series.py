@@ -38,6 +38,17 @@ INSERT INTO {name} VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
   p50_ms = max(coalesce(p50_ms, 0), coalesce(excluded.p50_ms, 0)),
   p99_ms = max(coalesce(p99_ms, 0), coalesce(excluded.p99_ms, 0))
 """
+TIMED_SCHEMA: Final = """
+CREATE TABLE IF NOT EXISTS {name}_within (
+  end REAL NOT NULL, ms REAL NOT NULL, canary TEXT NOT NULL, zone TEXT NOT NULL, op TEXT NOT NULL,
+  sent INTEGER NOT NULL, good INTEGER NOT NULL,
+  PRIMARY KEY (end, ms, canary, zone, op)) WITHOUT ROWID
+"""
+"""The same counts for each limit of latency that a rule or an objective has: good is what took at most ``ms``."""
+ADD_TIMED: Final = """
+INSERT INTO {name}_within VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
+  sent = sent + excluded.sent, good = good + excluded.good
+"""
 
 
 class StoredStretch(NamedTuple):
@@ -56,6 +67,7 @@ class Series:
         self._db = open_to_write(path)
         for name in ("fine", "coarse"):
             self._db.execute(SCHEMA.format(name=name))
+            self._db.execute(TIMED_SCHEMA.format(name=name))
         self._wall = wall
         self._pruned = 0.0
 
@@ -67,10 +79,19 @@ class Series:
                 row = (canary, zone, op, cell.sent, cell.good, percentile(cell.times_ms, 0.5), slow(cell))
                 self._db.execute(ADD.format(name="fine"), (round(end_wall, 3), *row))
                 self._db.execute(ADD.format(name="coarse"), (block, *row))
+            for limit_ms, timed in window.by_limit.items():
+                for place, cell in timed.cells.items():
+                    counts = (limit_ms, *place, cell.sent, cell.good)
+                    self._db.execute(ADD_TIMED.format(name="fine"), (round(end_wall, 3), *counts))
+                    self._db.execute(ADD_TIMED.format(name="coarse"), (block, *counts))
             if block != self._pruned:
                 self._pruned = block
-                keep_newest(self._db, "fine", math.ceil(FINE_S / (window.end_s - window.begin_s)))
-                keep_newest(self._db, "coarse", BLOCKS_KEPT)
+                self._prune("fine", math.ceil(FINE_S / (window.end_s - window.begin_s)))
+                self._prune("coarse", BLOCKS_KEPT)
+
+    def _prune(self, name: str, windows: int) -> None:
+        keep_newest(self._db, name, windows)
+        self._db.execute(f"DELETE FROM {name}_within WHERE end < (SELECT min(end) FROM {name})")
 
     def since(self, start: float, length_s: float) -> list[Window]:
         """Read the stored windows that ended after ``start`` (Unix seconds), oldest first, omitting empty ones.
@@ -88,6 +109,10 @@ class Series:
         )
         for ended, canary, zone, op, sent, good in rows:
             windows.setdefault(ended, Window(ended - length_s, ended)).put((canary, zone, op), sent, good)
+        rows = self._db.execute(f"SELECT * FROM {name}_within WHERE end > ? AND end <= ?", (start, end))
+        for ended, limit_ms, canary, zone, op, sent, good in rows:
+            timed = windows[ended].by_limit.setdefault(limit_ms, Window(ended - length_s, ended))
+            timed.put((canary, zone, op), sent, good)
         return list(windows.values())
 
     def close(self) -> None:

@@ -29,7 +29,7 @@ from loadgen.translate import RecordedOutcome
 from loadgen.workloads.register import Register
 from reports.rundir.clock import boot_s
 from reports.rundir.history import UNTOLD
-from reports.rundir.probes import Probe, ProbeLog, ProbeOp
+from reports.rundir.probes import DatabaseOp, Probe, ProbeLog
 
 ROUNDS_AT_ONCE_MAX = 2000
 """For one node. More than the longest timeout allows at the shortest interval."""
@@ -83,7 +83,7 @@ class ClientCanary:
         with self._lock:
             self._rounds[node].end(current)
 
-    def _probe(self, connection: ClientThread, node: int, current: Round, op: ProbeOp) -> None:
+    def _probe(self, connection: ClientThread, node: int, current: Round, op: DatabaseOp) -> None:
         operation, began_s = current.operation(op), boot_s()
         invocation = Invocation("write" if op == "put" else "read", operation.key, operation.value)
         answer = RegisterEncoding().answer(invocation, connection.perform(invocation))

@@ -31,6 +31,8 @@ class Trouble:
         self.refused = 0
         self.refusals: dict[str, str] = {}
         """The last error of each that refused or throttled."""
+        self.errors: dict[str, str] = {}
+        """The last error of each, of any kind."""
         self._asked_s: dict[str, float] = {}
         self._answered_s: dict[str, float] = {}
 
@@ -40,6 +42,8 @@ class Trouble:
         self._asked_s[az] = max(at_s, self._asked_s.get(az, at_s))
         if self._answered_s.setdefault(az, at_s) < at_s and (probe.status or probe.good):
             self._answered_s[az] = at_s
+        if probe.error and not probe.good:
+            self.errors[az] = probe.error[:200]
         if result_of(probe.outcome, probe.status, probe.error) in REFUSALS:
             self.refused += 1
             self.refusals[az] = (probe.error or f"HTTP {probe.status}")[:80]
@@ -48,7 +52,7 @@ class Trouble:
         """A message for each silent endpoint. Time before ``begin_s`` (boot clock) does not count."""
         return {
             az: f"{each} {az} has not answered for {span(round(silent_s))}"
-            for az, asked_s in sorted(self._asked_s.items())
+            for az, asked_s in self._asked_s.items()
             if (silent_s := asked_s - max(begin_s, self._answered_s[az])) >= SILENT_S
         }
 

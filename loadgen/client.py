@@ -10,13 +10,14 @@ import os
 import ssl
 import time
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import gevent
 import gevent.socket
 
 from blackstart._shared.aws.signing import Signer
 from blackstart._shared.web.responses import BadResponse, Response, ResponseParser, uncompressed
+from blackstart._shared.web.timing import Lap, untimed
 from loadgen.address import Address, Diversions, Timeouts
 from loadgen.transport.route import ProxyRefused, Route
 from loadgen.transport.stream import SocketStream
@@ -36,26 +37,6 @@ class MaybeSent(Exception):
     """The request was sent, wholly or in part, and no proper answer came: the operation may have happened."""
 
 
-class Stopwatch:
-    """Times the phases of one attempt, each from the end of the one before."""
-
-    def __init__(self) -> None:
-        self.phases_ms: dict[str, float] = {}
-        self._last = time.monotonic()
-
-    def lap(self, phase: str) -> None:
-        """Record the time since the previous lap as the duration of ``phase``."""
-        began, self._last = self._last, time.monotonic()
-        self.phases_ms[phase] = round((self._last - began) * 1000, 2)
-
-
-def _untimed(phase: str) -> None:
-    """A no-op phase timer, for the load, which times only whole operations."""
-
-
-Lap = Callable[[str], None]
-
-
 class Connection:
     """One keep-alive connection to one endpoint; opened on first use, dropped on any trouble."""
 
@@ -68,7 +49,7 @@ class Connection:
         self._stream: Bytes | None = None
         self._parser = ResponseParser()
 
-    def exchange(self, request: bytes, lap: Lap = _untimed) -> Response:
+    def exchange(self, request: bytes, lap: Lap = untimed) -> Response:
         """Send one request and return its answer. Raises :class:`NotSent` or :class:`MaybeSent`."""
         stream = self._ready(lap)
         timeout_s = self.timeouts.answer_s
@@ -194,7 +175,7 @@ class LoadClient:
         self._connections = [Connection(address, timeouts) for address in addresses]
         self._signers = signers
 
-    def call(self, endpoint: int, operation: str, body: bytes, lap: Lap = _untimed) -> Response:
+    def call(self, endpoint: int, operation: str, body: bytes, lap: Lap = untimed) -> Response:
         """One DynamoDB call, such as ``GetItem``, at one endpoint. Raises :class:`NotSent` or :class:`MaybeSent`."""
         request = self._signers[endpoint].request(operation, body, time.time())
         return self._connections[endpoint].exchange(request, lap)

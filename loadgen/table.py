@@ -27,6 +27,7 @@ CALL_TIMEOUT_S = 5.0
 PAUSE_S = 0.1
 PROBES = 32
 NOT_YET = ("ResourceNotFound", "ResourceInUse", "Thrott", "ThroughputExceeded")
+NOT_DYNAMODB = "is not a DynamoDB response"
 
 
 class TableFailed(RuntimeError):
@@ -65,7 +66,7 @@ class Admin:
                 return response.status, msgspec.json.decode(response.body, type=dict[str, Any]) if response.body else {}
             except msgspec.MsgspecError:
                 asked = f"; does it know the region {self._region}?" if response.status >= 500 else ""
-                problems.append(f"{where}: HTTP {response.status} is not a DynamoDB response{asked}")
+                problems.append(f"{where}: HTTP {response.status} {NOT_DYNAMODB}{asked}")
             except (OSError, BadResponse) as error:
                 problems.append(f"{where}: {error}")
             self._next = (self._next + 1) % len(self.addresses)

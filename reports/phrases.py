@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Container, Sequence
+from datetime import UTC, datetime
 
 from blackstart._shared.phrases import counted as counted
 from blackstart._shared.phrases import listed as listed
@@ -101,3 +102,8 @@ _HARMLESS_STATES = {
 def action_state(kind: str, state: str) -> str:
     """The display word for an action's state. Harmless actions, which have nothing to revert, use different words."""
     return _HARMLESS_STATES.get(state, state) if kind in _HARMLESS else state
+
+
+def moment(wall_s: float) -> str:
+    """Format Unix seconds for a message that may be read anywhere: ``2024-05-01 14:03:20 UTC``."""
+    return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"

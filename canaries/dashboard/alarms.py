@@ -13,6 +13,8 @@ from canaries.dashboard.words import (
 )
 from reports.phrases import listed, span
 
+ROWS_MAX = 200
+
 
 def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:
     """Build a dashboard row per alarm, firing ones first. If not ``watched``, rows show the last known state."""
@@ -40,7 +42,7 @@ def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, A
                 else "",
             }
         )
-    return sorted(rows, key=lambda row: (not row["on"], row["name"]))
+    return sorted(rows, key=lambda row: (not row["on"], row["name"]))[:ROWS_MAX]
 
 
 def history(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:

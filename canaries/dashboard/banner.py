@@ -33,6 +33,7 @@ SUFFERS: Final = {
     "surge": "has a surge of traffic",
     "bit-rot": "has a damaged disk",
 }
+NAMED_MAX: Final = 6
 BEGIN: Final = "This page fills once blackstart canaries or blackstart run is started."
 VERDICTS: Final = {"passed": "good", "failed": "bad"}
 DEPLOYING: Final = {
@@ -82,6 +83,9 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
         if all(alarm.name in state.watchdog_alarms for alarm in firing):
             return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
         firing = [alarm for alarm in firing if alarm.name not in state.watchdog_alarms]
+        if conditions := [alarm for alarm in firing if alarm.name in state.condition_alarms]:
+            worst = next((alarm for alarm in conditions if alarm.name.startswith("data-lost")), conditions[0])
+            return Banner("bad", "Alarm", own_sentence(firing), sentence(f"at {worst.az}, {worst.why}"))
         said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing, each_of(state))
         if not faults and lately.window.overall() == 1 and all(map(lately.window.of_zone, zones_of(state))):
             return Banner(
@@ -128,10 +132,15 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
 def alarm_sentence(firing: Sequence[AlarmState], each: str = ZONE) -> str:
     """A sentence that says which zones, or whether the region, are below the availability threshold."""
     zones = sorted({alarm.az for alarm in firing if alarm.az is not None})
-    parts = [agreeing(named(each, zones), "is below the availability threshold")] if zones else []
+    parts = [agreeing(some(each, zones), "is below the availability threshold")] if zones else []
     if any(alarm.az is None for alarm in firing):
         parts.append("the region is below its threshold" if each == ZONE else "all together are below the threshold")
     return sentence(", and ".join(parts))
+
+
+def some(each: str, zones: Sequence[str]) -> str:
+    """Zones or endpoints by name, but not hundreds."""
+    return named(each, zones) if len(zones) <= NAMED_MAX else f"{each}s {shortened(zones, NAMED_MAX)}"
 
 
 def own_sentence(firing: Sequence[AlarmState]) -> str:
@@ -148,7 +157,7 @@ def struck(state: PageState, fault: ShownFault) -> str:
 def unalarmed(state: PageState, lately: Lately) -> Banner:
     """Build the dashboard's banner for when no alarm is firing and no fault is active; it may still be a warning."""
     window, each, when = lately.window, each_of(state), f"in the last {lately.said}"
-    if silent := [*state.trouble.silent(each, state.windows_boot_s).values()]:
+    if silent := sorted(state.trouble.silent(each, state.windows_boot_s).values()):
         more = f"; {len(silent) - 3} more are silent" if len(silent) > 3 else ""
         return Banner("warn", "Degraded", sentence("; ".join(silent[:3]) + more), "No alarm is on yet.")
     if (share := window.overall()) is not None and share < 0.999:
@@ -156,7 +165,7 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
     if down := ailing(state, window):
         return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries are unaffected.")
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
-        return Banner("warn", "No data", f"Nothing is known of {named(each, untried)} {when}.")
+        return Banner("warn", "No data", f"Nothing is known of {some(each, untried)} {when}.")
     if state.warnings:
         more = f"The alarms panel has {len(state.warnings) - 1} more." if len(state.warnings) > 1 else ""
         return Banner("warn", "Warning", sentence(state.warnings[0]), more)

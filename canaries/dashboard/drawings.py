@@ -9,6 +9,7 @@ from typing import Final
 
 from canaries.alarms import ZONE
 from canaries.availability import Place
+from canaries.dashboard.recent import lately_of
 from canaries.dashboard.state import PageState, percentile_of
 from canaries.dashboard.words import (
     HOUR_S,
@@ -20,6 +21,7 @@ from canaries.dashboard.words import (
     silence,
     zones_of,
 )
+from canaries.dashboard.zones import CARDS_MAX, most_troubled
 from canaries.series import StoredStretch
 from reports.render import charts
 from reports.render.charts import Axis, Bin
@@ -46,6 +48,9 @@ def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
     hours = [hour for zone in sums.values() for hour in zone]
     if not hours or max(hours) - min(hours) < 2:
         return ""
+    if len(sums) > CARDS_MAX:
+        worst = sorted(sums, key=lambda az: share_of(sums[az].values()) or 0.0)[:CARDS_MAX]
+        sums = {az: sums[az] for az in worst}
     last = max(hours) + 1
     first = last - WEEK_HOURS
     rows = [
@@ -60,7 +65,7 @@ def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
 
 def drawing(state: PageState, seen: FileSigns) -> str:
     """Render the report's timeline chart as markup, for the last minutes or the whole run if that is shorter."""
-    now_s, zones = seen.now_s, zones_of(state)
+    now_s, zones = seen.now_s, most_troubled(state, zones_of(state), lately_of(state, seen))
     if not state.seconds:
         return ""
     first, last = min(state.seconds), max(state.seconds)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
 from typing import Any, Final
 
 from canaries.dashboard.drawings import SHOWN_S, Counts, by_pair, pace_s, share_of
@@ -17,9 +18,9 @@ from reports.phrases import span
 CELLS: Final = 40
 
 
-def heat(state: PageState, lately: Lately) -> dict[str, Any] | None:
-    """Data of the availability heat map: a strip per canary and endpoint up to ``lately``; None before any probe."""
-    pairs = by_pair(state)
+def heat(state: PageState, lately: Lately, zones: Collection[str]) -> dict[str, Any] | None:
+    """Data of the availability heat map: a strip per canary for each of ``zones``; None before any probe."""
+    pairs = {pair: counts for pair, counts in by_pair(state).items() if pair[1] in zones}
     if not pairs:
         return None
     end_s = lately.window.end_s

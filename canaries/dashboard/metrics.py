@@ -35,6 +35,7 @@ class FollowedMetrics:
         now_s = boot_s()
         if not self._since_s <= probe.boot <= now_s + AHEAD_S:
             return
+        self.meter.steps = state.steps
         self.meter.take(probe)
         self._follow(state, now_s)
         if self._windows is not None:
@@ -66,4 +67,4 @@ class FollowedMetrics:
         begin_s, length_s = run[1:]
         if length_s and begin_s <= now_s + AHEAD_S:
             skipped = max(0, math.ceil((self._since_s - begin_s) / length_s))
-            self._windows = Windows(begin_s + skipped * length_s, length_s)
+            self._windows = Windows(begin_s + skipped * length_s, length_s, state.limits_ms)

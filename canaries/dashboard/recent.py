@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Final, NamedTuple
 
-from canaries.availability import Count, Window
+from canaries.availability import Window
 from canaries.dashboard.state import PageState, ProbeSecond
 from canaries.dashboard.words import (
     FileSigns,
@@ -44,7 +44,5 @@ def lately_of(state: PageState, seen: FileSigns) -> Lately:
     seconds = [state.seconds[number] for number in probed if math.floor(window.begin_s) <= number <= math.ceil(end_s)]
     for second in seconds:
         for pair, (sent, good) in second.probes.items():
-            count = window.counts.setdefault(pair, Count())
-            count.sent += sent
-            count.good += good
+            window.put((*pair, ""), sent, good)
     return Lately(window, seconds, span(length_s).removesuffix(" 00 s") + past)

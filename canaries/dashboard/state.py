@@ -96,6 +96,8 @@ class ProbeSecond:
     probe_ms: dict[str, list[float]] = field(default_factory=dict)
     """How long the canaries waited for right answers, by the endpoint's zone."""
     operations: dict[str, Timed] = field(default_factory=dict)
+    steps: dict[tuple[str, str], Timed] = field(default_factory=dict)
+    """By endpoint and operation, of the services that have several."""
 
 
 def percentile_of(moments: Iterable[ProbeSecond], share: float) -> float | None:
@@ -147,6 +149,13 @@ class PageState:
         self.own_alarms: dict[str, str | None] = {}
         """Zone of each custom alarm; empty if the default alarms are used."""
         self.refusal_alarms: dict[str, str | None] = {}
+        self.condition_alarms: dict[str, str | None] = {}
+        """Those for lost data and the like, each with its endpoint."""
+        self.steps: dict[str, dict[str, str]] = {}
+        """For each service other than DynamoDB: its kinds of probe, with the user's words for them."""
+        self.certificates: dict[str, float] = {}
+        """When each endpoint's expires, in Unix seconds."""
+        self.limits_ms: list[float] = []
         self.watchdog_alarms: list[str] = []
         self.warnings: list[str] = []
         """Coverage gaps that the canaries reported at startup."""
@@ -222,6 +231,12 @@ class PageState:
         else:
             error = (t, (probe.error or probe.outcome)[:80])
             self.errors[az] = max(error, self.errors.get(az, error))
+        if len(self.steps.get(az, ())) > 1:
+            step = second.steps.setdefault((az, probe.op), Timed())
+            step.sent += 1
+            step.times_ms += [probe.ms] if right else []
+        if isinstance(probe.certificate_expires, float | int):
+            self.certificates[az] = probe.certificate_expires
         if right or probe.status:
             self.answered_s[az] = max(t, self.answered_s.get(az, t))
         if az not in self.urls:
@@ -385,6 +400,9 @@ class PageState:
         alarm.on, alarm.since_s = state == "fired", t
         self._say(t, "alarm", f"{name} {state}")
 
+    def _alert(self, t: float, event: Mapping[str, Any]) -> None:
+        self._say(t, "alert", f"{event['name']} is {event['state']}")
+
     def _notify(self, t: float, event: Mapping[str, Any]) -> None:
         if event["result"] == "told":
             self.unreached.pop(str(event["receiver"]), None)
@@ -398,6 +416,9 @@ class PageState:
             self.windows_boot_s, self.grace_s = (sane(event.get(name, 0.0)) for name in ("begin_boot", "grace_s"))
             self.own_alarms = {str(alarm["name"]): alarm.get("az") for alarm in event.get("alarms", ())}
             self.refusal_alarms = dict(event.get("refusal_alarms", {}))
+            self.condition_alarms = dict(event.get("condition_alarms", {}))
+            self.steps = {str(name): dict(steps) for name, steps in dict(event.get("steps", {})).items()}
+            self.limits_ms = [float(limit) for limit in event.get("limits_ms", ())]
             self.watchdog_alarms, self.warnings, self.never_firing, self.read_only = (
                 [str(text) for text in event.get(name, ())]
                 for name in ("watchdog_alarms", "warnings", "never_firing", "read_only")
@@ -434,7 +455,7 @@ class PageState:
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
         """Map every alarm's name to the zone that it watches; ``each`` is the word for a zone in alarm names."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
-        besides = self.refusal_alarms | dict.fromkeys(self.watchdog_alarms)
+        besides = self.refusal_alarms | self.condition_alarms | dict.fromkeys(self.watchdog_alarms)
         return names | besides | {name: alarm.az for name, alarm in self.alarms.items()}
 
     def leads(self) -> dict[str, int]:
@@ -459,6 +480,7 @@ _HANDLERS = {
     "node": PageState._node,
     "node-added": PageState._node_added,
     "alarm": PageState._alarm,
+    "alert": PageState._alert,
     "canaries": PageState._canaries,
     "notify": PageState._notify,
     "probe": PageState._probe,

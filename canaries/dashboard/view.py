@@ -29,8 +29,8 @@ from canaries.dashboard.words import (
     tone_of,
     zones_of,
 )
-from canaries.dashboard.zones import node_row, zone
-from canaries.plan import ALL_OPERATIONS
+from canaries.dashboard.zones import most_troubled, node_row, zone
+from canaries.plan import PROBE_NAMES
 from reports.metrics import percentile
 from reports.phrases import ago, counted, span
 from reports.rundir import Verdict
@@ -46,6 +46,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
     watched = silent_s is None
     judged = watched and not state.canaries_ended
     lately, zones = lately_of(state, seen), zones_of(state)
+    cards = most_troubled(state, zones, lately)
     return {
         "run": state.name,
         "title": title_of(state),
@@ -57,8 +58,9 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "phases": phases(state),
         "coming": coming(state, now_s) if watched else [],
         "abortable": seen.abortable,
-        "zones": [zone(state, az, lately, now_s, watched=watched) for az in zones],
-        "heat": heat(state, lately),
+        "zones": [zone(state, az, lately, now_s, watched=watched) for az in cards],
+        "not_shown": len(zones) - len(cards),
+        "heat": heat(state, lately, cards),
         "loaded": any(second.sent or second.skipped for second in state.seconds.values()),
         "regional": [node_row(state, node, lately.window, watched=judged) for node in state.nodes if not node.az],
         "alarms": alarms(state, now_s, watched=judged) if state.probes or state.alarms else [],
@@ -126,7 +128,7 @@ def matrix(window: Window, zones: Sequence[str]) -> list[dict[str, Any]]:
 def operations(lately: Lately) -> list[dict[str, Any]]:
     """Availability and latency by operation, as the canaries of all zones saw it lately."""
     rows = []
-    for op, name in ALL_OPERATIONS.items():
+    for op, name in PROBE_NAMES.items():
         own = [second.operations[op] for second in lately.seconds if op in second.operations]
         if not own:
             continue

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from typing import Any, Final
 
 from canaries.availability import Window
@@ -15,9 +16,10 @@ from canaries.dashboard.words import (
 )
 from canaries.sources.counts import CANARIES, Labels
 from reports.metrics import percentile
-from reports.phrases import span
+from reports.phrases import ago, span
 from reports.rundir import NodeInfo
 
+CARDS_MAX: Final = 24
 UNANSWERED_S: Final = 5.0
 """A router is silent once it leaves a probe unanswered so long after its last answer, however long windows are."""
 STRUCK: Final = {
@@ -59,10 +61,40 @@ def zone(state: PageState, az: str, lately: Lately, now_s: float, *, watched: bo
         "canary": shown(own),
         "url": state.urls.get(az, ""),
         "about": about(state, az),
+        "steps": steps(state, az, lately) if watched else [],
+        "certificate": certificate(state, az, now_s),
         "latency": [milliseconds(percentile(times, share)) for share in (0.5, 0.99)] if times else [],
         "error": error if error_s >= window.begin_s else "",
         "racks": [{"name": name, "nodes": rack} for name, rack in sorted(racks.items())],
     }
+
+
+def most_troubled(state: PageState, zones: Sequence[str], lately: Lately) -> list[str]:
+    """All zones or endpoints; of too many for a page, those with an alarm, and then the least available."""
+    if len(zones) <= CARDS_MAX:
+        return list(zones)
+    alarmed = {alarm.az for alarm in state.firing()}
+    return sorted(zones, key=lambda az: (az not in alarmed, lately.window.of_zone(az) or 0.0))[:CARDS_MAX]
+
+
+def steps(state: PageState, name: str, lately: Lately) -> list[dict[str, str]]:
+    """A row for each step of a journey or a client."""
+    labels = state.steps.get(name, {})
+    rows = []
+    for op, label in labels.items() if len(labels) > 1 else ():
+        counts = [second.steps[name, op] for second in lately.seconds if (name, op) in second.steps]
+        times = [ms for count in counts for ms in count.times_ms]
+        share = len(times) / sum(count.sent for count in counts) if counts else None
+        median = milliseconds(percentile(times, 0.5))
+        rows.append({"name": op, "label": label, "share": shown(share), "tone": tone_of(share), "p50": median})
+    return rows
+
+
+def certificate(state: PageState, name: str, now_s: float) -> str:
+    """How long an endpoint's certificate is still valid; empty without one."""
+    if name not in state.certificates or state.zero_wall is None:
+        return ""
+    return ago(max(0.0, state.certificates[name] - state.zero_wall - now_s))
 
 
 def about(state: PageState, name: str) -> list[str]:

@@ -10,7 +10,7 @@ from typing import Any, Final
 from blackstart._shared.prometheus import number
 from canaries.availability import Count, Window
 from canaries.metrics.export import labels_of
-from canaries.metrics.promql import duration, quoted
+from canaries.metrics.promql import duration, limit_label, quoted
 from canaries.rules.applied import places_of
 from canaries.rules.case import Case, spread
 from canaries.rules.file import RulesFile
@@ -33,7 +33,7 @@ def promtool_tests(file: RulesFile, rules_name: str) -> dict[str, Any]:
             {
                 "name": case.name,
                 "interval": duration(case.window),
-                "input_series": [*series_of([*windows_of(case)])],
+                "input_series": [*series_of([*windows_of(case, file.limits_ms)])],
                 "alert_rule_test": [*_wanted(file, case)],
             }
             for case in file.tests
@@ -52,6 +52,9 @@ def series_of(windows: Sequence[Window]) -> Iterator[dict[str, str]]:
         counts = [window.cells.get(cell) or Count() for window in windows]
         yield _one("window_probes", labels, [count.sent for count in counts])
         yield _one("window_good_probes", labels, [count.good for count in counts])
+        for limit_ms in windows[0].by_limit:
+            prompt = [(window.within(limit_ms).cells.get(cell) or Count()).good for window in windows]
+            yield _one("window_prompt_probes", {**labels, "within": limit_label(limit_ms)}, prompt)
 
 
 def _ratio(share: float | None) -> float:

@@ -14,13 +14,16 @@ from typing import Any, Final, NamedTuple
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.tree import Document
 from canaries.alarms import EPSILON, NEEDED, OF, REGIONAL, ZONE, BurnRate, Rule
-from canaries.metrics.promql import duration, last, matching, one_of, quoted
+from canaries.metrics.promql import duration, last, limit_label, matching, one_of, quoted
 from canaries.rules.applied import alarms_of, too_short
 from canaries.rules.file import AlertRule, AvailabilityRule, RulesFile
+from canaries.services.conditions import SUMMARIES
 from canaries.watchdog import SILENT
 
 OTHER_WINDOW: Final = "blackstart-window-differs"
 SELDOM: Final = "blackstart-scraped-too-seldom"
+UNMEASURED: Final = "blackstart-latency-not-measured"
+PROMPT: Final = "blackstart_window_prompt_probes"
 HEARTBEAT: Final = "blackstart-prometheus-watches"
 SILENT_S: Final = 60.0
 SEEN_S: Final = 3600.0
@@ -72,7 +75,7 @@ def exported(file: RulesFile, window_s: float, document: Document | None = None)
         rules += _Translation(rule, made[rule.alert][0], window_s, file).rules()
     groups = [
         {"name": "blackstart-alarms", "interval": duration(window_s), "rules": rules},
-        {"name": "blackstart-watching", "rules": [*_watching(window_s)]},
+        {"name": "blackstart-watching", "rules": [*_watching(window_s), *_unmeasured(file)]},
     ]
     return Exported({"groups": groups}, (GAME_DAYS, *(line for rule in file.rules for line in _differs(rule))))
 
@@ -140,18 +143,24 @@ class _Translation(NamedTuple):
     def _series(self, what: str) -> str:
         return f"blackstart:rule_{what}{{rule={quoted(self.rule.alert)}}}"
 
-    def _scope(self) -> tuple[str, str]:
+    def _good(self) -> str:
+        """The series of the last window's good probes."""
+        if self.rule.within_ms is None:
+            return f"blackstart_window_good_probes{self._scope()[0]}"
+        return f"{PROMPT}{self._scope(one_of('within', [limit_label(self.rule.within_ms)]))[0]}"
+
+    def _scope(self, *more: str) -> tuple[str, str]:
         """The PromQL label matchers that select this rule's probes, and the labels to aggregate by."""
         rule = self.rule
         azs = one_of("az", dict.fromkeys(rule.az)) if rule.az else ""
-        heeded = matching(azs, one_of("operation", rule.operations) if rule.operations else "")
+        heeded = matching(azs, one_of("operation", rule.operations) if rule.operations else "", *more)
         apart = rule.by is not None or len(set(rule.az)) == 1
         return heeded, WHERE if apart else WHO
 
     def _errors(self) -> str:
         """PromQL for the last window's error count; with ``missing: bad``, an empty window counts as two errors."""
         heeded, by = self._scope()
-        sent, good = (f"sum by ({by}) (blackstart_window_{name}{heeded})" for name in ("probes", "good_probes"))
+        sent, good = f"sum by ({by}) (blackstart_window_probes{heeded})", f"sum by ({by}) ({self._good()})"
         return f"{sent} - {good}" + (f" + 2 * ({sent} == bool 0)" if self.rule.missing == "bad" else "")
 
     def _availability(self) -> str:
@@ -160,12 +169,12 @@ class _Translation(NamedTuple):
         heeded, by = self._scope()
         sent = f"sum by ({by}) (blackstart_window_probes{heeded})"
         if by == WHO:
-            share = f"sum by ({by}) (blackstart_window_good_probes{heeded}) / ({sent} > 0)"
-        elif not rule.operations:
+            share = f"sum by ({by}) ({self._good()}) / ({sent} > 0)"
+        elif not rule.operations and rule.within_ms is None:
             share = f"max by ({by}) (blackstart_availability_ratio{heeded} >= 0)"
         else:
             seen = (
-                f"sum by ({by}, canary) (blackstart_window_good_probes{heeded})"
+                f"sum by ({by}, canary) ({self._good()})"
                 f" / (sum by ({by}, canary) (blackstart_window_probes{heeded}) > 0)"
             )
             # The middle one of the canaries, and of two the worse: the best that is not above the median.
@@ -202,8 +211,24 @@ class _Translation(NamedTuple):
         return on, f"({' + '.join(needed)})"
 
 
+def _unmeasured(file: RulesFile) -> Iterator[Mapping[str, Any]]:
+    """Yield an alert for canaries that do not count by a rule's limit of latency, so that it could never fire."""
+    for limit_ms in sorted({rule.within_ms for rule in file.rules if rule.within_ms is not None}):
+        limit = limit_label(limit_ms)
+        counted = f"{PROMPT}{matching(one_of('within', [limit]))}"
+        yield {
+            "alert": UNMEASURED,
+            "expr": f"max by ({WHO}) (blackstart_window_duration_seconds) unless on ({WHO}) {counted}",
+            "labels": {"within": limit},
+            "annotations": {"summary": "The canaries do not count by this limit: start them with the same --rules."},
+        }
+
+
 def _watching(window_s: float) -> Iterator[Mapping[str, Any]]:
-    """Yield Prometheus alerts on the monitoring itself: silence, a wrong window, rare scrapes, and a heartbeat."""
+    """Yield Prometheus alerts on the monitoring itself: silence, a wrong window, rare scrapes, and a heartbeat.
+
+    The alarms that only a canary can judge, such as that for lost data, are passed on.
+    """
     newest, length = "blackstart_newest_probe_timestamp_seconds", "blackstart_window_duration_seconds"
     silent_s = max(SILENT_S, 3 * window_s)
     yield {
@@ -230,6 +255,12 @@ def _watching(window_s: float) -> Iterator[Mapping[str, Any]]:
             "summary": f"Prometheus misses windows: it must scrape the canaries at least every {duration(window_s)}."
         },
     }
+    for kind, summary in SUMMARIES.items():
+        yield {
+            "alert": kind,
+            "expr": f'max by (alarm, {WHERE}) (blackstart_alarm_firing{{alarm=~"{kind}-.+"}}) == 1',
+            "annotations": {"summary": summary},
+        }
     yield {
         "alert": HEARTBEAT,
         "expr": "vector(1)",

@@ -11,13 +11,14 @@ import threading
 import time
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
 from canaries.availability import Cell, Count, Place, Window
 from canaries.metrics.budgets import budget_families
+from canaries.metrics.promql import limit_label
 from canaries.phases import phases_of
 from canaries.plan import BAD, FAIL, GOOD, OPERATIONS, UNKNOWN
 from canaries.sources.counts import RESULTS, SourceReading
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 OUTCOMES: Final = (GOOD, FAIL, UNKNOWN, BAD)
 BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 PLACES_MAX: Final = 250
-"""Pairs of a canary and an endpoint that have series of their own."""
+"""Pairs of a canary and an endpoint that have series of their own, if they are not known beforehand."""
 OTHERS: Final = "others"
 """Shared label of all pairs beyond the limit."""
 
@@ -65,12 +66,21 @@ class Histogram:
 
 
 class Meter:
-    """Collects the canaries' Prometheus metrics. Given series start at zero, so a first failure is an increase."""
+    """Collects the canaries' Prometheus metrics. Given series start at zero, so a first failure is an increase.
+
+    ``steps`` has the operations of each endpoint that is not probed with ``operations``.
+    """
 
     def __init__(
-        self, canaries: Iterable[str] = (), endpoints: Iterable[str] = (), operations: Iterable[str] = OPERATIONS
+        self,
+        canaries: Iterable[str] = (),
+        endpoints: Iterable[str] = (),
+        operations: Iterable[str] = OPERATIONS,
+        steps: Mapping[str, Iterable[str]] | None = None,
     ) -> None:
+        self.steps = steps or {}
         self._operations = tuple(operations)
+        self._certificates: dict[str, float] = {}
         self.budgets: Sequence[ErrorBudget] = ()
         self.read_only: Sequence[str] = ()
         self._lock = threading.Lock()
@@ -95,6 +105,8 @@ class Meter:
                 self._times[az, probe.op].add(max(0.0, probe.ms / 1000))
             for connection, phase, ms in phases_of(probe):
                 self._phases[az, connection, phase].add(ms / 1000)
+            if isinstance(probe.certificate_expires, float | int):
+                self._certificates[az] = probe.certificate_expires
             self._newest[canary] = max(probe.boot, self._newest.get(canary, probe.boot))
 
     def show(self, window: Window | None, alarms: Iterable[AlarmSeen], readings: Iterable[SourceReading] = ()) -> None:
@@ -109,10 +121,10 @@ class Meter:
 
     def _place(self, canary: str, az: str) -> Place:
         if (canary, az) not in self._places:
-            if len(self._places) >= PLACES_MAX:
+            if len(self._places) >= PLACES_MAX + len(self.steps):
                 canary = az = OTHERS
             self._places.add((canary, az))
-            for op in self._operations:
+            for op in self.steps.get(az, self._operations):
                 self._probes.setdefault((canary, az, op), dict.fromkeys(OUTCOMES, 0))
                 self._times.setdefault((az, op), Histogram())
         return canary, az
@@ -134,6 +146,10 @@ class Meter:
         if self._phases:
             about = "How long each phase of a right answer took, on fresh and on kept connections."
             yield MetricFamily("blackstart_probe_phase_seconds", "histogram", about, self._phase_durations())
+        if self._certificates:
+            samples = [MetricSample({"az": az}, expires) for az, expires in self._certificates.items()]
+            about = "When the certificate that the endpoint showed last expires."
+            yield MetricFamily("blackstart_certificate_expiry_timestamp_seconds", "gauge", about, samples)
         if self._readings:
             yield from self._sources()
         yield from budget_families(self.budgets)
@@ -215,6 +231,15 @@ class Meter:
             ),
         ):
             yield MetricFamily(f"blackstart_{name}", "gauge", about, samples)
+        if window.by_limit:
+            about = f"{last} good requests that took at most 'within' seconds, for each limit of the rules file."
+            yield MetricFamily("blackstart_window_prompt_probes", "gauge", about, self._prompt(window))
+
+    def _prompt(self, window: Window) -> Iterator[MetricSample]:
+        for limit_ms, timed in window.by_limit.items():
+            for cell in self._probes:
+                count = timed.cells.get(cell) or Count()
+                yield MetricSample({**_cell(cell), "within": limit_label(limit_ms)}, count.good)
 
 
 def _cell(cell: Cell) -> dict[str, str]:

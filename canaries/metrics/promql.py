@@ -29,6 +29,11 @@ def matching(*matchers: str) -> str:
     return f"{{{inside}}}" if inside else ""
 
 
+def limit_label(limit_ms: float) -> str:
+    """A limit of latency as the value of the label ``within``, in seconds like a histogram's ``le``."""
+    return f"{limit_ms / 1000:.9g}"
+
+
 def duration(seconds: float) -> str:
     """Format seconds as a Prometheus duration: 90 becomes ``1m30s``."""
     rest = round(seconds * 1000)

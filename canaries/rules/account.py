@@ -79,11 +79,15 @@ def slices(
     """Yield (end, zone or None for several, requests, availability) per non-empty time slice from ``since`` on."""
     chosen = {"zone": objective.az, "op": objective.operations}
     only = "".join(f" AND {name} IN ({', '.join('?' * len(values))})" for name, values in chosen.items() if values)
+    table, limits = "coarse", []
+    if objective.within_ms is not None:
+        table, limits = "coarse_within", [objective.within_ms]
+        only += " AND ms = ?"
     apart = objective.by is not None or len(set(objective.az)) == 1
     rows = db.execute(
-        f"SELECT end, {'zone' if apart else 'NULL'}, sum(sent), sum(good) FROM coarse WHERE end >= ? AND sent > 0{only}"
-        f" GROUP BY end{', canary, zone' if apart else ''} ORDER BY end",
-        (since, *objective.az, *objective.operations),
+        f"SELECT end, {'zone' if apart else 'NULL'}, sum(sent), sum(good) FROM {table} WHERE end >= ? AND sent > 0"
+        f"{only} GROUP BY end{', canary, zone' if apart else ''} ORDER BY end",
+        (since, *objective.az, *objective.operations, *limits),
     )
     for end, same in groupby(rows, itemgetter(0)):
         sent: Counter[str | None] = Counter()

@@ -90,6 +90,7 @@ def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Map
         "operations": tuple(rule.operations),
         "missing": rule.missing,
         "min_probes": rule.min_probes,
+        "within_ms": rule.within_ms,
     }
     made: list[Rule] = []
     for name, places in places_of(rule, zones):
@@ -110,8 +111,7 @@ def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Map
                     cause_s=burn.short_for(window_s) + window_s + rule.for_,
                 )
             )
-        elif rule.availability is not None:
-            bad = rule.availability
+        elif (bad := rule.over_windows) is not None:
             made.append(
                 Rule(
                     **where,

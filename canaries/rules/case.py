@@ -11,14 +11,15 @@ from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart.options import Strict
-from canaries.plan import ALL_OPERATIONS
+from canaries.plan import PROBE_NAMES
 
 WINDOWS_MAX: Final = 400_000
 """More than a year of them, five minutes each."""
 _TIMES: Final = r"(?:\*([1-9]\d{0,5}))?"
 _SHARE: Final = rf"(_|\d+(?:\.\d+)?%?){_TIMES}"
+_TIME: Final = rf"(\d+(?:\.\d+)?m?s){_TIMES}"
 _STATE: Final = rf"(on|off){_TIMES}"
-_PLACE: Final = re.compile(rf"[^/\s]+(?:/({'|'.join(ALL_OPERATIONS)}))?")
+_PLACE: Final = re.compile(rf"[^/\s]+(?:/({'|'.join(PROBE_NAMES)}))?")
 T = TypeVar("T")
 Runs = tuple[tuple[T, int], ...]
 """Values, and how many times each comes."""
@@ -33,6 +34,11 @@ def _share(text: str) -> float | None:
 
 def _shares(value: Any) -> Runs[float | None]:
     return tuple((_share(one), count) for one, count in _runs(value, _SHARE, "1*20 0.5*3 _*2: availability by window"))
+
+
+def _times_ms(value: Any) -> Runs[float]:
+    runs = _runs(value, _TIME, "20ms*3 1.5s*4: latency by window")
+    return tuple((round(parse_duration(text) * 1000, 3), count) for text, count in runs)
 
 
 def _states(value: Any) -> Runs[bool]:
@@ -54,7 +60,7 @@ def _runs(value: Any, token: str, form: str) -> Iterator[tuple[str, int]]:
 def _place(name: str) -> str:
     if not _PLACE.fullmatch(name):
         raise ValueError(
-            f"'{name}' is not understood: write b, or b/put for one operation alone ({', '.join(ALL_OPERATIONS)})"
+            f"'{name}' is not understood: write b, or b/put for one operation alone ({', '.join(PROBE_NAMES)})"
         )
     return name
 
@@ -72,6 +78,11 @@ def _text(token: str, alone: dict[str, Any]) -> WithJsonSchema:
 
 Shares = Annotated[
     Runs[float | None], BeforeValidator(_shares), _text(_SHARE, {"type": "number", "minimum": 0, "maximum": 1})
+]
+Times = Annotated[
+    Runs[float],
+    BeforeValidator(_times_ms),
+    WithJsonSchema({"type": "string", "pattern": rf"^\s*{_TIME}(\s+{_TIME})*\s*$"}),
 ]
 States = Annotated[Runs[bool], BeforeValidator(_states), _text(_STATE, {"type": "boolean"})]
 Place = Annotated[str, AfterValidator(_place)]
@@ -95,6 +106,9 @@ class Case(Strict):
         min_length=1,
         description="by zone or endpoint, window by window: {a: 1, b: 1*3 0*5 _*2 99%}; b/put is one operation",
     )
+    latency: dict[Place, Times] = Field(
+        default={}, description="how long the good answers take, in the same way: {b: 20ms*3 2s*5}; else no time"
+    )
     alarms: dict[str, States] = Field(
         default={}, description="which are on after each window: {zone-down-b: off*4 on*6 off}; the others never are"
     )
@@ -102,7 +116,8 @@ class Case(Strict):
     @property
     def length(self) -> int:
         """The number of windows in the test case: that of its longest series. Shorter ones repeat their last value."""
-        return max(sum(count for _, count in runs) for runs in self.availability.values())
+        series = (*self.availability.values(), *self.latency.values())
+        return max(sum(count for _, count in runs) for runs in series)
 
 
 def spread(runs: Runs[T], length: int) -> list[T]:

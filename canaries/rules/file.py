@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
@@ -17,13 +17,12 @@ from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.tree import Document
-from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart._shared.documents.variables import Variables
 from blackstart.options import Strict
 from canaries.alarms import Missing
 from canaries.rules.case import Case
 from canaries.rules.objective import Objective
-from canaries.rules.values import NAME, SHARE_PATTERN, Level, Operation, Share, Target
+from canaries.rules.values import NAME, SHARE_PATTERN, Duration, LatencyLimit, Level, Operation, Share, Target, in_ms
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RULES_MAX: Final = 100
@@ -71,7 +70,6 @@ def _plain(text: str) -> str:
     return text
 
 
-Duration = Annotated[float, BeforeValidator(parse_duration), WithJsonSchema(as_schema(DURATION_PATTERN, DURATION_TEXT))]
 Stretch = Annotated[Duration, AfterValidator(_stretch)]
 Count = Annotated[int, Field(ge=1, le=WINDOWS_MAX)]
 Many = Annotated[
@@ -91,18 +89,35 @@ Name = Annotated[str, AfterValidator(_label)]
 Label = Annotated[Name, AfterValidator(_free)]
 
 
-class AvailabilityRule(Strict):
-    """Fires an alarm when availability is low in too many of the last windows."""
-
-    threshold: Share = Field(description="availability below which a window is bad: 0.9 or 90%")
+class _OverWindows(Strict):
     windows: Count = Field(default=2, description="bad windows needed to fire the alarm")
     of: Count = Field(default=3, description="number of recent windows considered")
 
     @model_validator(mode="after")
-    def is_possible(self) -> AvailabilityRule:
+    def is_possible(self) -> Self:
         """Validate that ``windows`` does not exceed ``of``."""
         if self.windows > self.of:
             raise ValueError(f"{self.windows} of {self.of} windows can never be bad")
+        return self
+
+
+class AvailabilityRule(_OverWindows):
+    """Fires an alarm when availability is low in too many of the last windows."""
+
+    threshold: Share = Field(description="availability below which a window is bad: 0.9 or 90%")
+
+
+class LatencyRule(_OverWindows):
+    """Fires an alarm when too many of the last windows are slow. A request that fails counts as slow."""
+
+    within: LatencyLimit = Field(description="how long a request may take")
+    threshold: Share | None = Field(default=None, description="the share that must take no longer: 0.99 or 99%")
+    percentile: float | None = Field(default=None, ge=1, le=100, description="or the same as a percentile: 99")
+
+    @model_validator(mode="after")
+    def has_one_share(self) -> LatencyRule:
+        if (self.threshold is None) == (self.percentile is None):
+            raise ValueError("give one of 'percentile' and 'threshold'")
         return self
 
 
@@ -112,6 +127,9 @@ class BurnRateRule(Strict):
     objective: Promised = Field(description="the target availability: 99.9%, or the name of an objective")
     threshold: float = Field(
         gt=0, description="error rate as a multiple of the allowed rate: 14.4 uses up a month's budget in 50 h"
+    )
+    within: LatencyLimit | None = Field(
+        default=None, description="a slower answer counts as an error; by default, that of the objective"
     )
     long: Stretch = Field(default=3600.0, description="long period over which the rate is measured")
     short: Stretch = Field(
@@ -151,10 +169,11 @@ class Clear(Strict):
 
 
 class AlertRule(Strict):
-    """One rule: exactly one of ``availability``, ``burn-rate`` and ``composite``."""
+    """One rule: exactly one of ``availability``, ``latency``, ``burn-rate`` and ``composite``."""
 
     alert: str = Field(pattern=NAME, description="the alarm's name")
     availability: AvailabilityRule | None = None
+    latency: LatencyRule | None = None
     burn_rate: BurnRateRule | None = None
     composite: CompositeRule | None = None
     az: list[str] = Field(default=[], description="zones, or endpoints' names, that it looks at; by default all")
@@ -172,14 +191,29 @@ class AlertRule(Strict):
     @model_validator(mode="after")
     def is_one_thing(self) -> AlertRule:
         """Validate that the rule has exactly one condition, and only the fields that apply to it."""
-        if (self.availability is None) + (self.burn_rate is None) + (self.composite is None) != 2:
-            raise ValueError("a rule has one of 'availability', 'burn-rate' and 'composite'")
+        conditions = (self.availability, self.latency, self.burn_rate, self.composite)
+        if sum(condition is not None for condition in conditions) != 1:
+            raise ValueError("a rule has one of 'availability', 'latency', 'burn-rate' and 'composite'")
         if self.composite is not None:
             fields = ("az", "by", "operations", "missing", "min_probes")
             if given := [name.replace("_", "-") for name in fields if name in self.model_fields_set]:
                 raise ValueError(f"'{given[0]}' belongs in the rules that a composite names")
         self._check_clear()
         return self
+
+    @property
+    def within_ms(self) -> float | None:
+        """Its limit of latency, if it has one."""
+        condition = self.latency or self.burn_rate
+        return None if condition is None else in_ms(condition.within)
+
+    @property
+    def over_windows(self) -> AvailabilityRule | None:
+        """Its condition, if that counts bad windows. That a percentile is within a limit means that a share is."""
+        if self.latency is None:
+            return self.availability
+        share = self.latency.threshold or round(float(self.latency.percentile or 0) / 100, 12)
+        return AvailabilityRule(threshold=share, windows=self.latency.windows, of=self.latency.of)
 
     def _check_clear(self) -> None:
         """Validate that the clearing threshold, which prevents flapping, is not looser than the firing threshold."""
@@ -188,7 +222,7 @@ class AlertRule(Strict):
             return
         if self.composite is not None:
             raise ValueError("clear.threshold: a composite has none, only 'windows'")
-        if self.availability is not None and not self.availability.threshold <= level <= 1:
+        if (bad := self.over_windows) is not None and not bad.threshold <= level <= 1:
             raise ValueError("clear.threshold: must be between the availability's threshold and 1")
         if self.burn_rate is not None and not 0 < level <= self.burn_rate.threshold:
             raise ValueError("clear.threshold: must be between 0 and the burn rate's threshold")
@@ -202,6 +236,12 @@ class RulesFile(Strict):
     rules: list[AlertRule] = Field(default=[], min_length=1, max_length=RULES_MAX)
     tests: list[Case] = Field(default=[], description="for `blackstart alarms test`")
 
+    @property
+    def limits_ms(self) -> list[float]:
+        """The limits of latency that canaries must count by."""
+        limits = {objective.within_ms for objective in self.objectives} | {rule.within_ms for rule in self.rules}
+        return sorted(limit for limit in limits if limit is not None)
+
     @model_validator(mode="before")
     @classmethod
     def with_objectives_written_out(cls, file: Any) -> Any:
@@ -214,7 +254,8 @@ class RulesFile(Strict):
             burn = rule.get("burn-rate")
             if isinstance(burn, dict) and (objective := named.get(str(burn.get("objective")))):
                 about: dict[str, Any] = {key: objective[key] for key in ("az", "by", "operations") if key in objective}
-                rules[index] = {**about, **rule, "burn-rate": {**burn, "objective": objective.get("target")}}
+                limit = {"within": objective["within"]} if "within" in objective else {}
+                rules[index] = {**about, **rule, "burn-rate": {**limit, **burn, "objective": objective.get("target")}}
         return {**file, "rules": rules}
 
 
@@ -232,7 +273,7 @@ KIND: Final = DocumentKind(
     elsewhere={
         "objectives.targetPercent": "write target: 99.99%",
         "objectives.timeSliceWindow": "slices last five minutes",
-        "rules.expr": "use 'availability', 'burn-rate' or 'composite'",
+        "rules.expr": "use 'availability', 'latency', 'burn-rate' or 'composite'",
         "rules.severity": "it is a label: labels: {severity: page}",
     },
     others={

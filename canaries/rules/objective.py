@@ -10,9 +10,9 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from blackstart.options import Strict
-from canaries.rules.values import NAME, Operation, Share, Target
+from canaries.rules.values import NAME, LatencyLimit, Operation, Share, Target, in_ms
 from canaries.series import KEPT_S
-from reports.phrases import counted
+from reports.phrases import counted, latency
 
 MONTH: Final = "1M"
 _UNITS: Final = {"h": (3600, "hour"), "d": (86400, "day"), "w": (7 * 86400, "week"), "M": (30 * 86400, "month")}
@@ -111,7 +111,7 @@ class TimeWindow(Strict):
 
 
 class Objective(Strict):
-    """An availability objective."""
+    """An objective for availability, or for latency."""
 
     name: str = Field(pattern=NAME, description="the name that rules refer to")
     display_name: str = Field(default="", alias="displayName", max_length=200, description="human-readable name")
@@ -128,6 +128,7 @@ class Objective(Strict):
     az: list[str] = Field(default=[], description="zones, or endpoints' names, that it is about; by default all")
     by: Literal["az"] | None = Field(default=None, description="a budget for each of them")
     operations: list[Operation] = Field(default=[], description="only these count; by default all")
+    within: LatencyLimit | None = Field(default=None, description="for latency: a slower answer counts as an error")
 
     @model_validator(mode="after")
     def knows_good_slices(self) -> Objective:
@@ -137,9 +138,14 @@ class Objective(Strict):
         return self
 
     @property
+    def within_ms(self) -> float | None:
+        return in_ms(self.within)
+
+    @property
     def promise(self) -> str:
         """The objective's target and period as a phrase, such as ``99.99 % over 30 days``."""
-        return f"{self.target * 100:.10g} % {self.time_window[0].words}"
+        limit = "" if self.within_ms is None else f" within {latency(self.within_ms)}"
+        return f"{self.target * 100:.10g} %{limit} {self.time_window[0].words}"
 
 
 DEFAULT: Final = (Objective(name="overall", target=0.9999), Objective(name="each", target=0.9999, by="az"))

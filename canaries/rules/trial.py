@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.tree import Document
 from canaries.alarms import Rule, alarms_for
 from canaries.availability import Window
-from canaries.plan import OPERATIONS
+from canaries.plan import OPERATIONS, SERVICE_STEPS
 from canaries.rules.applied import applied
-from canaries.rules.case import Case, said, spread
+from canaries.rules.case import Case, Runs, T, said, spread
 from canaries.rules.file import RulesFile
 
 CANARY = "test"
@@ -65,6 +65,10 @@ def _unfit(case: Case, document: Document, index: int, names: Sequence[str]) -> 
             if abs(share * case.probes - round(share * case.probes)) > 1e-6:
                 where = document.where(("tests", index, "availability", place))
                 yield f"{where}: {share:g} of {case.probes} probes is not a whole number: change 'probes'"
+    zones = {place.partition("/")[0] for place in case.availability}
+    for place in case.latency:
+        if place.partition("/")[0] not in zones:
+            yield f"{document.where(('tests', index, 'latency', place))}: give its zone an 'availability', too"
     for name, states in case.alarms.items():
         where = document.where(("tests", index, "alarms", name))
         if name not in names:
@@ -76,7 +80,7 @@ def _unfit(case: Case, document: Document, index: int, names: Sequence[str]) -> 
 def _played(case: Case, rules: Sequence[Rule]) -> CaseOutcome:
     alarms = alarms_for(rules)
     got: list[list[bool]] = [[] for _ in alarms]
-    for window in windows_of(case):
+    for window in windows_of(case, [rule.within_ms for rule in rules if rule.within_ms is not None]):
         for alarm, states in zip(alarms, got, strict=True):
             alarm.take(window)
             states.append(alarm.firing)
@@ -90,16 +94,32 @@ def _played(case: Case, rules: Sequence[Rule]) -> CaseOutcome:
     return CaseOutcome(case.name, case.length, len(rules), tuple(differences))
 
 
-def windows_of(case: Case) -> Iterator[Window]:
-    """Yield a test case's windows of probe counts. An operation's own series overrides that of its zone."""
-    series: dict[tuple[str, str], list[float | None]] = {}
-    for place, runs in sorted(case.availability.items(), key=lambda item: "/" in item[0]):
-        zone, _, one = place.partition("/")
-        shares = spread(runs, case.length)
-        series |= {(zone, op): shares for op in ([one] if one else OPERATIONS)}
+def windows_of(case: Case, limits_ms: Sequence[float] = ()) -> Iterator[Window]:
+    """Yield a test case's windows of probe counts, also by these limits of latency."""
+    operations = {place.partition("/")[2] for place in (*case.availability, *case.latency)}
+    is_of_services = not operations.isdisjoint(SERVICE_STEPS)
+    shares = _by_operation(case.availability, case.length, is_of_services)
+    times_ms = _by_operation(case.latency, case.length, is_of_services)
     for number in range(case.length):
-        window = Window(number * case.window, (number + 1) * case.window)
-        for (zone, op), shares in series.items():
-            if (share := shares[number]) is not None:
-                window.put((CANARY, zone, op), case.probes, round(share * case.probes))
+        times = (number * case.window, (number + 1) * case.window)
+        window = Window(*times, by_limit={limit_ms: Window(*times) for limit_ms in limits_ms})
+        for place, series in shares.items():
+            if (share := series[number]) is None:
+                continue
+            good = round(share * case.probes)
+            window.put((CANARY, *place), case.probes, good)
+            took_ms = times_ms[place][number] if place in times_ms else 0.0
+            for limit_ms, timed in window.by_limit.items():
+                timed.put((CANARY, *place), case.probes, good if took_ms <= limit_ms else 0)
         yield window
+
+
+def _by_operation(places: Mapping[str, Runs[T]], length: int, is_of_services: bool) -> dict[tuple[str, str], list[T]]:
+    """A value for each window, by zone and operation. An operation's own series overrides that of its zone."""
+    everything = (*SERVICE_STEPS, "delete") if is_of_services else tuple(OPERATIONS)
+    series: dict[tuple[str, str], list[T]] = {}
+    for place, runs in sorted(places.items(), key=lambda item: "/" in item[0]):
+        zone, _, operation = place.partition("/")
+        values = spread(runs, length)
+        series |= {(zone, op): values for op in ([operation] if operation else everything)}
+    return series

@@ -8,7 +8,8 @@ from typing import Annotated, Any, Final
 from pydantic import AfterValidator, BeforeValidator, WithJsonSchema
 
 from blackstart._shared.documents.problems import suggest
-from canaries.plan import ALL_OPERATIONS
+from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
+from canaries.plan import PROBE_NAMES
 
 NAME: Final = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
 _PERCENT: Final = re.compile(r"(\d+(?:\.\d+)?)\s*%")
@@ -33,11 +34,24 @@ def _objective(value: float) -> float:
 
 
 def _operation(name: str) -> str:
-    if name not in ALL_OPERATIONS:
-        raise ValueError(f"canaries have no operation '{name}'{suggest(name, ALL_OPERATIONS)}")
+    if name not in PROBE_NAMES:
+        raise ValueError(f"canaries have no operation '{name}'{suggest(name, PROBE_NAMES)}")
     return name
 
 
+def _limit(seconds: float) -> float:
+    if not 0.001 <= seconds <= 120:
+        raise ValueError("a limit of latency lies between 1ms and 2m: write it with its unit, such as 300ms")
+    return seconds
+
+
+def in_ms(seconds: float | None) -> float | None:
+    """A limit of latency as windows and series know it."""
+    return None if seconds is None else round(seconds * 1000, 3)
+
+
+Duration = Annotated[float, BeforeValidator(parse_duration), WithJsonSchema(as_schema(DURATION_PATTERN, DURATION_TEXT))]
+LatencyLimit = Annotated[Duration, AfterValidator(_limit)]
 SHARE_PATTERN: Final = r"^\d+(\.\d+)?\s*%$"
 _SHARE_SCHEMA = {
     "anyOf": [{"type": "string", "pattern": SHARE_PATTERN}, {"type": "number", "minimum": 0}],
@@ -46,4 +60,4 @@ _SHARE_SCHEMA = {
 Level = Annotated[float, BeforeValidator(_level), WithJsonSchema(_SHARE_SCHEMA)]
 Share = Annotated[Level, AfterValidator(_share)]
 Target = Annotated[Share, AfterValidator(_objective)]
-Operation = Annotated[str, WithJsonSchema({"enum": list(ALL_OPERATIONS)}), AfterValidator(_operation)]
+Operation = Annotated[str, WithJsonSchema({"enum": list(PROBE_NAMES)}), AfterValidator(_operation)]

@@ -56,10 +56,13 @@ class Requests:
 class Counts(dict[Labels, Requests]):
     """One data source's request counts in one window, by labels."""
 
+    labels_max: float = LABELS_MAX
+
     def add(self, labels: Labels, result: Result, count: float = 1) -> None:
-        """Add requests to the count for their labels, or for :data:`OTHERS` beyond :data:`LABELS_MAX` label sets."""
+        """Add requests to the count for their labels, or for :data:`OTHERS` beyond ``labels_max`` label sets."""
         if count:
-            requests = self.setdefault(labels if labels in self or len(self) < LABELS_MAX else OTHERS, Requests())
+            has_room = labels in self or len(self) < self.labels_max
+            requests = self.setdefault(labels if has_room else OTHERS, Requests())
             setattr(requests, result, getattr(requests, result) + count)
 
 
@@ -106,6 +109,6 @@ def result_of(outcome: str, status: int, error: str | None) -> Result:
     """Classify a probe or a history's operation as ok, throttled, client error or server error."""
     if outcome == "ok":
         return "ok"
-    if not 400 <= status < 500:
+    if outcome == "wrong" or not 400 <= status < 500:
         return "server_error"
     return "throttled" if status == 429 or error in THROTTLES else "client_error"

@@ -4,6 +4,10 @@ endpoints:
   - {name: local, url: "${DYNAMODB_URL:-http://127.0.0.1:8000}"}
   # - {name: node-1, az: a, service: scylla, url: "https://node-1.example.org:8043"}
   # - {name: node-2, az: b, service: scylla, url: "https://node-2.example.org:8043"}
+  # Other services. Journeys and clients write, and need --allow-writes.
+  # - {name: shop, http: "https://shop.example.org/health", expect: {status: 200, body: ok}}
+  # - {name: orders, journey: orders.yaml, host: "https://shop.example.org"}
+  # - {name: db, client: postgresql, host: db.example.org, settings: {user: canary, database: shop}}
 operations: [put, get, eget, update, query, transaction, delete]
 interval: 1s
 window: 5m

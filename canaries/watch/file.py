@@ -7,38 +7,33 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Annotated, Final, Literal
-from urllib.parse import urlsplit
 
-from pydantic import AfterValidator, Field, WithJsonSchema, field_validator, model_validator
+from pydantic import AfterValidator, Field, PrivateAttr, field_validator, model_validator
 
 from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.variables import Variables
 from blackstart.options import Strict
-from canaries.config import ENDPOINT_NAME, FRESH_EVERY, TABLE, Endpoint
+from canaries.config import FRESH_EVERY, TABLE
 from canaries.notify.file import Seconds
 from canaries.plan import ALL_OPERATIONS
+from canaries.services.page import origin_of
 from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
-from loadgen.address import Address, region_of
-from reports.rundir.probes import ProbeOp
+from canaries.watch.endpoint import URL_SCHEMA, Name, Table, WatchedEndpoint
+from reports.rundir.probes import DatabaseOp
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
-ENDPOINTS_MAX: Final = 64
 SOURCES_MAX: Final = 8
-
-
-def _endpoint_url(text: str) -> str:
-    if "@" in text:  # said without the URL, which has a password in it
-        raise ValueError("the URL must not contain credentials: set AWS_ACCESS_KEY_ID, or AWS_PROFILE")
-    return Address.parse(text).url
+ENDPOINTS_MAX: Final = 64
+"""Of those that canaries write to."""
+PAGES_MAX: Final = 5000
 
 
 def _source_url(text: str) -> str:
     try:
-        parts = urlsplit(text)
-        Address.parse(f"{parts.scheme}://{parts.netloc}")
+        origin_of(text)
     except ValueError:
         raise ValueError(
             "write http://HOST:PORT or https://HOST/PATH; a password goes into authorization-file"
@@ -46,39 +41,11 @@ def _source_url(text: str) -> str:
     return text
 
 
-_URL: Final = WithJsonSchema({"type": "string", "pattern": "^https?://[^ ]+$"})
-Name = Annotated[str, Field(pattern=f"^{ENDPOINT_NAME}$")]
-Table = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]{3,255}$")]
-
-
-class WatchedEndpoint(Strict):
-    """One DynamoDB endpoint."""
-
-    url: Annotated[str, AfterValidator(_endpoint_url), _URL] = Field(description="http://HOST:PORT or https://HOST")
-    name: Name | None = Field(default=None, description="in alarms, rules and pages; else its zone, or host and port")
-    az: Name | None = Field(default=None, description="its zone")
-    service: Name | None = Field(default=None, description="which database it belongs to, if you watch several")
-    table: Table | None = Field(default=None, description="overrides the top-level table")
-    region: Name | None = Field(default=None, description="for which requests are signed")
-
-    def resolved(self) -> Endpoint:
-        """Convert this entry to a canary's :class:`Endpoint`, filling in the default name and region."""
-        address = Address.parse(self.url)
-        return Endpoint(
-            self.name or self.az or address.host_header,
-            self.url,
-            region=self.region or region_of(address.host),
-            zone=self.az or "",
-            service=self.service or "",
-            table=self.table or "",
-        )
-
-
 class SecondSource(Strict):
     """A source of availability data besides the canaries: what servers or clients measured themselves."""
 
     name: Name = Field(description="such as servers or clients")
-    prometheus: Annotated[str, AfterValidator(_source_url), _URL] | None = Field(
+    prometheus: Annotated[str, AfterValidator(_source_url), URL_SCHEMA] | None = Field(
         default=None, description="the URL of a Prometheus, without /api/v1"
     )
     query: str = Field(default=QUERY, description="PromQL for the requests of one window")
@@ -107,9 +74,9 @@ class WatchFile(Strict):
     """What canaries watch. Without endpoints, that is the cluster that you started."""
 
     version: Literal[1] = Field(description="of this format")
-    endpoints: list[WatchedEndpoint] = Field(default=[], min_length=1, max_length=ENDPOINTS_MAX)
-    operations: list[ProbeOp] = Field(
-        default=[], min_length=1, description=f"of {', '.join(ALL_OPERATIONS)}; all by default"
+    endpoints: list[WatchedEndpoint] = Field(default=[], min_length=1, max_length=PAGES_MAX)
+    operations: list[DatabaseOp] = Field(
+        default=[], min_length=1, description=f"for DynamoDB, of {', '.join(ALL_OPERATIONS)}; all by default"
     )
     table: Table = Field(default=TABLE, description="created if it is missing")
     interval: Seconds = Field(default=1.0, ge=0.1, le=600, description="between two rounds of operations")
@@ -117,11 +84,19 @@ class WatchFile(Strict):
     timeout: Seconds = Field(default=1.5, ge=0.1, le=60, description="to connect, and again to answer")
     fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="reconnect every this many rounds; 0: never")
     sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX)
+    _variables: dict[str, str] = PrivateAttr(default_factory=dict)
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The values that were put in for ``${NAME}``, which may be secrets."""
+        return self._variables
 
     @field_validator("endpoints")
     @classmethod
     def endpoints_are_named_apart(cls, endpoints: list[WatchedEndpoint]) -> list[WatchedEndpoint]:
-        _each_once(endpoint.resolved().az for endpoint in endpoints)
+        _each_once(endpoint.called for endpoint in endpoints)
+        if sum(endpoint.http is None for endpoint in endpoints) > ENDPOINTS_MAX:
+            raise ValueError(f"at most {ENDPOINTS_MAX} may be databases, journeys or clients")
         return endpoints
 
     @field_validator("sources")
@@ -147,7 +122,11 @@ KIND: Final = DocumentKind(
         ),
         "table": "is not a valid table name: 3 to 255 letters, digits, '.', '-' and '_'",
     },
-    elsewhere={"endpoints.zone": "write 'az'"},
+    elsewhere={
+        "endpoints.zone": "write 'az'",
+        "endpoints.get": "write 'http'",
+        **{f"endpoints.{name}": "it belongs in 'expect'" for name in ("status", "body", "certificate")},
+    },
     others={"method": "a playbook", "zones": "a topology", "receivers": "a notify file", "rules": "a rules file"},
 )
 
@@ -155,7 +134,9 @@ KIND: Final = DocumentKind(
 def load(name: str, environment: Mapping[str, str] = os.environ) -> WatchFile:
     """Read and check a watch file; ``-`` is standard input. Raises :class:`DocumentError` with every mistake."""
     path = Path(source.STANDARD_INPUT if name == "-" else name)
-    file, document = KIND.read(source.read_text(path), source.name_of(path), Variables(environment, settable=False))
+    variables = Variables(environment, settable=False)
+    file, document = KIND.read(source.read_text(path), source.name_of(path), variables)
     if file is None or document.problems:
         raise DocumentError(source.name_of(path), in_order(document.problems))
+    file.variables.update(variables.used)
     return file

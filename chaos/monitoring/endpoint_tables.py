@@ -23,7 +23,7 @@ from chaos.monitoring.canary_run import CanaryRun
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from loadgen.profiles import OpName, profile_named
 from loadgen.schema import table_body
-from loadgen.table import Admin, TableFailed, await_table, described, error_of
+from loadgen.table import NOT_DYNAMODB, Admin, TableFailed, await_table, described, error_of
 from loadgen.translate import API, body_of
 from reports.phrases import span
 from reports.rundir import Probe
@@ -42,6 +42,11 @@ DENIED: Final = "AccessDenied"
 """Prefix of the error types for a missing permission."""
 LACKING: Final = ("UnknownOperationException", "ValidationException")
 """Error types that indicate an unsupported operation."""
+OF_A_PAGE: Final = (200, 204, 301, 302, 303, 307, 308, 404, 405, 422, 501)
+"""What web servers answer to a request of DynamoDB's."""
+FOR_A_PAGE: Final = (
+    "A plain URL is a DynamoDB endpoint. To watch a web page: --endpoint get:URL, or 'http' in a watch file."
+)
 ITEM_BYTES: Final = 256
 
 
@@ -62,13 +67,13 @@ class EndpointTables:
         self,
         canary_run: CanaryRun,
         *,
-        keys: KeyChain,
+        keys: KeyChain | None,
         keep: bool,
         say: Callable[[str], object],
         operations: Sequence[OpName],
     ) -> None:
         self.operations = operations
-        self.endpoints = {endpoint.az: endpoint for endpoint in canary_run.watched.endpoints}
+        self.endpoints = {endpoint.az: endpoint for endpoint in canary_run.watched.endpoints if not endpoint.steps}
         self.keep = keep
         self.keys = keys
         self.say = say
@@ -99,10 +104,11 @@ class EndpointTables:
         for name, known in self._known.items():
             if absent := [API[op] for op in known.lacks if op not in known.denied]:
                 self._note(f"endpoint {name} lacks {', '.join(absent)}: not tried there")
-        return [
+        databases = [
             msgspec.structs.replace(one, lacks=self._known[name].lacks, denied=self._known[name].denied)
             for name, one in self.endpoints.items()
         ]
+        return [*databases, *(endpoint for endpoint in self._run.watched.endpoints if endpoint.steps)]
 
     def watch(self, fleet: CanaryFleet) -> None:
         """Store a reference to the running canaries, to renew their credentials later."""
@@ -150,6 +156,8 @@ class EndpointTables:
                     raise TableFailed(f"CreateTable {table}: {described(status, answer)}")
             elif error_of(answer).startswith(DENIED):
                 break  # the table may be usable without DescribeTable: the trial checks that
+            if status in OF_A_PAGE and not (found or error_of(answer)):
+                raise TableFailed(f"HTTP {status} {NOT_DYNAMODB}")
             if 400 <= status < 500 and "Thrott" not in error_of(answer):
                 raise InputError(f"endpoint {name} refuses: {described(status, answer)}", hint=_advice(answer))
             if time.monotonic() > deadline or self._closed:
@@ -211,6 +219,8 @@ class EndpointTables:
         self._emit("note", text=f"endpoint {name} had lost the canaries' table; it was recreated")
 
     def _renew(self) -> None:
+        if self.keys is None:
+            return
         try:
             fresh = self.keys.credentials()
             if fresh != self._credentials and self._fleet is not None:
@@ -265,6 +275,8 @@ class EndpointTables:
 
 def _advice(answer: dict[str, Any]) -> str | None:
     about_keys = ("UnrecognizedClient", "InvalidSignature", "ExpiredToken", "MissingAuthentication", "IncompleteSig")
+    if not error_of(answer):
+        return FOR_A_PAGE
     if not error_of(answer).startswith(about_keys):
         return None
     return "Credentials and region are those of the environment: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION."
@@ -276,4 +288,6 @@ def _for_users(name: str, error: BaseException) -> BaseException:
     if DENIED in str(error):
         hint = "Grant the policy that --print-policy prints, or name an existing table with --table."
         return InputError(f"not allowed to set up the table at endpoint {name}: {error}", hint=hint)
-    return InputError(f"endpoint {name} cannot be watched: {error}")
+    return InputError(
+        f"endpoint {name} cannot be watched: {error}", hint=FOR_A_PAGE if NOT_DYNAMODB in str(error) else None
+    )

@@ -1,4 +1,4 @@
-"""DynamoDB endpoints as a canary target: AWS, a compatible database, or a cluster started elsewhere."""
+"""Endpoints as a canary target: DynamoDB on AWS, a compatible database or another cluster, and other services."""
 
 from __future__ import annotations
 
@@ -14,17 +14,19 @@ from pydantic import model_validator
 from blackstart.errors import InputError
 from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
 from canaries.plan import STEPS
+from canaries.watch.argument import split_name
 from chaos.monitoring.canary_run import MonitorTarget
-from chaos.monitoring.endpoint_tables import EndpointTables
+from chaos.monitoring.endpoint_tables import FOR_A_PAGE, EndpointTables
 from chaos.playbook.model import CanarySpec
 from loadgen.address import Address, on_aws, proxy_for, region_of
 from loadgen.aws_credentials import KeyChain
-from loadgen.fleet import on_this_host
+from loadgen.fleet import Credentials, on_this_host
 from loadgen.profiles import OpName
-from reports.phrases import named
+from reports.phrases import named, shortened
 from reports.rundir import Plan
 
 EACH: Final = "endpoint"
+NAMED_MAX: Final = 5
 
 
 class EndpointCanarySpec(CanarySpec):
@@ -42,13 +44,11 @@ def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:
     """Parse ``[NAME=]URL`` arguments into endpoints, named by host and port by default. Raises ``InputError``."""
     found: dict[str, Endpoint] = {}
     for text in texts:
-        name, equals, url = text.partition("=")
-        if not equals or "://" in name:
-            name, url = "", text
+        name, url = split_name(text)
         try:
             address = Address.parse(url)
         except ValueError as error:
-            hint = "Or NAME=URL, such as --endpoint a=http://10.0.0.1:8000."
+            hint = f"Or NAME=URL, such as --endpoint a=http://10.0.0.1:8000. {FOR_A_PAGE}"
             raise InputError(f"--endpoint: {error}", hint=hint) from error
         name = name or address.host_header
         if not re.fullmatch(ENDPOINT_NAME, name):
@@ -66,7 +66,7 @@ def is_paid(endpoint: Endpoint) -> bool:
 
 def endpoints_watched(
     endpoints: Sequence[Endpoint],
-    keys: KeyChain,
+    keys: KeyChain | None,
     *,
     keep_table: bool,
     say: Callable[[str], object],
@@ -76,17 +76,21 @@ def endpoints_watched(
     """Build a monitoring target from endpoints, treated as independent databases and probed by one local canary.
 
     ``say`` prints notes for the user. ``watch_file`` is the file that lists the endpoints, if any.
+    Only DynamoDB needs ``keys``.
     """
-    if keys.throw_away:
+    if keys is not None and keys.throw_away:
         say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")
-    for endpoint in endpoints:
+    for endpoint in (endpoint for endpoint in endpoints if not endpoint.steps):
         try:
             if proxy := proxy_for(Address.parse(endpoint.url)):
                 say(f"endpoint {endpoint.az} is reached through the proxy {proxy.address.url}")
         except ValueError as error:
             raise InputError(str(error)) from None
     given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
-    name = named(EACH, [endpoint.az for endpoint in endpoints])
+    names = [endpoint.az for endpoint in endpoints]
+    name = named(EACH, names)
+    if len(names) > NAMED_MAX and any(endpoint.steps for endpoint in endpoints):
+        name = f"{EACH}s {shortened(names, NAMED_MAX)}"
     if watch_file:
         given.append("watch")  # it counts by other rules, so it gets a directory of its own
     return MonitorTarget(
@@ -95,17 +99,17 @@ def endpoints_watched(
         each=EACH,
         canaries=(CANARY,),
         endpoints=tuple(endpoints),
-        credentials=keys.credentials(),
+        credentials=keys.credentials() if keys else Credentials("", "", ""),
         launcher=on_this_host,
         plan=Plan(
             playbook="canaries",
             title=f"Canaries at {name}",
             tags=["canaries"],
-            region=keys.region,
+            region=keys.region if keys else "",
             checks=[],
             extra={
                 "each": EACH,
-                "endpoints": [endpoint.az for endpoint in endpoints],
+                "endpoints": names,
                 "watched": name,
                 "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
             },

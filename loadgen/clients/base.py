@@ -97,6 +97,9 @@ class StoreClient(Client):
     workload: ClassVar[str] = "register"
     """Its workload, unless a target file names one."""
 
+    has_table: ClassVar[bool] = False
+    """Whether it creates :data:`TABLE` for its keys."""
+
     images: ClassVar[str]
     """A pattern for the names of the server's images."""
     greeting: ClassVar[Greeting]

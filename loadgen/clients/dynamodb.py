@@ -32,6 +32,7 @@ class DynamoDB(StoreClient):
     driver = "botocore.session"
     extra = "dynamodb"
     defaults: ClassVar = {"port": "8000", "user": "blackstart", "region": "us-east-1"}
+    has_table = True
     images = "dynamodb-local"
     greeting = Greeting(
         b"POST /" + HTTP_HEAD + _LIST_TABLES, rb'.*("TableNames"|"__type": ?"com\.amazon)', needs_http=True

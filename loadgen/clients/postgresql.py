@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import struct
 from collections.abc import Iterator
 from typing import Any, ClassVar
@@ -52,11 +53,13 @@ class PostgreSQL(SqlClient):
         return error.sqlstate in ("40001", "40P01", "55P03", "57014")
 
     def open(self, node: Node) -> None:
+        found = socket.getaddrinfo(node.address, self.port, type=socket.SOCK_STREAM)
+        _, _, _, _, (address, *_) = min(found, key=lambda entry: entry[0])  # IPv4 first
         self.connection = self.connect(
             self.setting("database"),
             TIMEOUT_S,
             host=node.address,
-            hostaddr=node.address,  # or PGHOSTADDR could name another server
+            hostaddr=address,  # or PGHOSTADDR could name another server
             port=self.port,
             user=self.setting("user"),
             password=self.password,

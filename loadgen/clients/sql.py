@@ -11,6 +11,7 @@ from loadgen.clients.base import TABLE, StoreClient
 class SqlClient(StoreClient):
     """Its class attributes are the dialect, which ``blackstart isolation`` uses too."""
 
+    has_table = True
     connection: Any
     on_conflict: ClassVar[str]
     current_schema: ClassVar[str]

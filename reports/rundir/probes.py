@@ -1,6 +1,6 @@
 """``canaries/<az>.jsonl``: every probe of one zone's canary, a JSON object a line, written when its answer is known.
 
-Lines with an ``event`` (``ready``, ``finished``) are the driver's own life and no probes.
+Lines with an ``event`` (``ready``, ``finished``, ``condition``, ``note``) are no probes.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from typing import Any, Literal
 
 import msgspec
 
-ProbeOp = Literal["put", "get", "eget", "update", "query", "transaction", "delete"]
+DatabaseOp = Literal["put", "get", "eget", "update", "query", "transaction", "delete"]
+ProbeOp = Literal[DatabaseOp, "request", "write", "read"]
+"""With the steps of canaries that watch other services than DynamoDB."""
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
@@ -23,6 +25,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     Canaries that are left running add ``phases_ms``, how long each phase took that came to its end: ``lookup``,
     ``connect`` and ``tls`` of a fresh connection, ``first_byte``, and the rest of the ``answer``. Under a watch file,
     client errors and throttles are ``excused``: by AWS's rules they cost no availability.
+    ``certificate_expires`` is in Unix seconds.
     """
 
     boot: float
@@ -37,6 +40,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     error: str | None = None
     phases_ms: dict[str, float] | msgspec.UnsetType = msgspec.UNSET
     excused: bool | msgspec.UnsetType = msgspec.UNSET
+    certificate_expires: float | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def good(self) -> bool:

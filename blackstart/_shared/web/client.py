@@ -26,6 +26,7 @@ import httpcore
 
 from blackstart._shared.web.compression import ENCODINGS, decompressed
 from blackstart._shared.web.network import Connect, Deadline, Wire, connect_tcp
+from blackstart._shared.web.timing import Lap, untimed
 
 BODY_BYTES_MAX = 256 << 20
 _DEFAULT_HEADERS = {"Accept": "*/*", "Accept-Encoding": "identity", "User-Agent": "blackstart"}
@@ -55,6 +56,7 @@ class Response:
         self.headers = Message()
         for name, value in response.headers:
             self.headers[name.decode("latin-1")] = value.decode("latin-1")
+        self.certificate = wire.certificate
         self._encoding = self.headers.get("Content-Encoding", "").lower()
         self._response = response
         self._wire = wire
@@ -110,6 +112,7 @@ def exchange(
     connect: Connect = connect_tcp,
     tls: ssl.SSLContext | None = None,
     use_proxy: bool = False,
+    lap: Lap = untimed,
 ) -> Iterator[Response]:
     """Send a request and give its response. ``timeout_s`` covers all from the name lookup to the body's last byte.
 
@@ -126,7 +129,7 @@ def exchange(
     if body is None and method in _WITH_BODY:
         body = b""  # some servers insist on a Content-Length
     proxy = _proxy_for(url) if use_proxy else None
-    wire = Wire(connect, Deadline(timeout_s))
+    wire = Wire(connect, Deadline(timeout_s), lap)
     with (
         _plain_errors(wire),
         httpcore.ConnectionPool(ssl_context=tls, proxy=proxy, network_backend=wire) as pool,

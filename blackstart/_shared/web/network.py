@@ -10,12 +10,14 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any
 
 import httpcore
+
+from blackstart._shared.web.timing import Lap, untimed
 
 Connect = Callable[[str, int, float], socket.socket]
 """``connect(host, port, timeout_s)``: a connected socket. Raises :class:`OSError`."""
@@ -35,10 +37,12 @@ class Deadline:
         return left_s
 
 
-def connect_tcp(host: str, port: int, timeout_s: float) -> socket.socket:
+def connect_tcp(host: str, port: int, timeout_s: float, lap: Lap = untimed) -> socket.socket:
     """Like :func:`socket.create_connection`, but the timeout covers the lookup and all addresses together."""
     deadline = Deadline(timeout_s)
     *others, last = _addresses(host, port, timeout_s)
+    if last != host:
+        lap("lookup")
     for address in others:
         # A silent address must leave time for the next.
         with suppress(OSError):
@@ -83,16 +87,20 @@ def unix_socket(path: str) -> Connect:
 class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
     """The one connection of an exchange. It ignores httpcore's timeouts, and raises the socket's own errors."""
 
-    def __init__(self, connect: Connect, deadline: Deadline) -> None:
+    def __init__(self, connect: Connect, deadline: Deadline, lap: Lap = untimed) -> None:
         self.deadline = deadline
         self.closed_by_peer = False
         self.heard = False
         """Whether the server has sent any byte of an answer."""
+        self.certificate: Mapping[str, Any] = {}
+        """The server's, if it was verified."""
+        self._lap = lap
         self._connect = connect
         self._socket: socket.socket
 
     def connect_tcp(self, host: str, port: int, *_: Any, **__: Any) -> Wire:
         self._socket = self._connect(host.strip("[]"), port, self.deadline.left_s())
+        self._lap("connect")
         # The head and the body are two writes, and the second must not wait for an acknowledgement.
         with suppress(OSError):  # not every socket is TCP
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -106,9 +114,11 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         try:
             self._socket.settimeout(self.deadline.left_s())
             self._socket = ssl_context.wrap_socket(self._socket, server_hostname=server_hostname.strip("[]"))
+            self.certificate = self._socket.getpeercert() or {}
         except BaseException:
             self.close()
             raise
+        self._lap("tls")
         return self
 
     def write(self, buffer: bytes, timeout: float | None = None) -> None:
@@ -124,10 +134,11 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
     def read(self, max_bytes: int, timeout: float | None = None) -> bytes:
         self._socket.settimeout(self.deadline.left_s())
         data = self._socket.recv(max_bytes)
-        if data:
-            self.heard = True
-        else:
+        if not data:
             self.closed_by_peer = True
+        elif not self.heard:
+            self.heard = True
+            self._lap("first_byte")
         return data
 
     def close(self) -> None:

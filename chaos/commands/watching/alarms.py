@@ -28,7 +28,7 @@ from canaries.rules.file import load, parse
 from canaries.rules.trial import CaseOutcome, tried
 from chaos.commands.options import AsJson
 from chaos.commands.watching.budgets import print_budgets
-from chaos.commands.watching.canaries import WatchRequest, checked, wanted_by
+from chaos.commands.watching.request import WatchRequest, checked, wanted_by
 from chaos.commands.watching.rules import LocatedRules
 from reports.phrases import counted
 
@@ -94,7 +94,7 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
 
 
 def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
-    rules.refuse_never_firing([endpoint.az for endpoint in watch.endpoints], watch.probing.operations, watch.spec)
+    rules.refuse_never_firing(watch.endpoints, watch.probing.operations, watch.spec)
 
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:

@@ -10,16 +10,18 @@ from canaries.alarm_board import AlarmBoard
 from canaries.alarms import ZONE
 from canaries.availability import Window
 from canaries.phases import PHASES, RECENT
-from canaries.plan import ALL_OPERATIONS
+from canaries.plan import PROBE_NAMES
 from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import REFUSALS, SourceReading
 from loadgen.profiles import OpName
 from reports.metrics import percentile
-from reports.phrases import latency, percent
+from reports.phrases import counted, latency, percent
 
 LONG_S = 60.0
 """Longer windows are shown while they fill, because the last complete one would be stale."""
 READS_ONLY = "reads only"
+ROWS_MAX = 20
+"""Of more endpoints, only the worst are shown."""
 
 
 def shown(share: float | None) -> str:
@@ -35,14 +37,27 @@ def coloured(share: float | None) -> str:
 
 def line(window: Window, board: AlarmBoard, read_only: Collection[str] = ()) -> str:
     """Format a time window's availability as one line. ``read_only`` lists endpoints where canaries may not write."""
+    names = board.zones
+    if len(names) > ROWS_MAX:
+        names = tuple(name for name in worst_of(board.zones, window) if window.of_zone(name) != 1)
     parts = [
         f"{board.each} {name} {READS_ONLY + ': ' if name in read_only else ''}{_of_zone(window, name)}"
-        for name in board.zones
+        for name in names
     ]
+    if len(names) < len(board.zones):
+        perfect = sum(window.of_zone(name) == 1 for name in board.zones)
+        parts.append(f"{perfect:,} of {counted(len(board.zones), board.each)} 100 %")
     if board.each == ZONE:
         parts.insert(0, f"region {shown(window.overall())}")
     refused = sum(count for (_, _, result), count in window.results.items() if result in REFUSALS)
     return "  ".join([*parts, f"{window.sent} probes" + (f", {refused} refused or throttled" if refused else "")])
+
+
+def worst_of(endpoints: Sequence[str], window: Window) -> Sequence[str]:
+    """All endpoints, or the :data:`ROWS_MAX` with the lowest availability."""
+    if len(endpoints) <= ROWS_MAX:
+        return endpoints
+    return sorted(endpoints, key=lambda name: window.of_zone(name) or 0.0)[:ROWS_MAX]
 
 
 def _of_zone(window: Window, zone: str) -> str:
@@ -85,8 +100,11 @@ def phases_table(medians: Mapping[str, Mapping[str, Mapping[str, float]]]) -> Ta
     columns = (Column(name, justify="right") for name in PHASES.values())
     table = Table("endpoint", "connection", *columns, box=None, pad_edge=False, title_justify="left")
     table.title = f"median time of the last {RECENT} answers"
-    for endpoint, connections in medians.items():
-        for connection, ms in connections.items():
+    slowest = sorted(medians, key=lambda name: -max(sum(ms.values()) for ms in medians[name].values()))
+    if len(slowest) > ROWS_MAX:
+        table.title += f", at the {ROWS_MAX} slowest endpoints"
+    for endpoint in sorted(slowest[:ROWS_MAX]):
+        for connection, ms in medians[endpoint].items():
             table.add_row(endpoint, connection, *(latency(ms[phase]) if phase in ms else "-" for phase in PHASES))
     return table
 
@@ -103,7 +121,7 @@ def picture(board: AlarmBoard, operations: Sequence[OpName], now_s: float) -> Ta
         _by_router(table, board, window)
     else:
         _by_operation(table, board, window, operations)
-    table.caption = "alarms: " + (", ".join(board.firing()) or "none")
+    table.caption = "alarms: " + (", ".join(board.firing()[:ROWS_MAX]) or "none")
     return table
 
 
@@ -125,17 +143,22 @@ def _by_router(table: Table, board: AlarmBoard, window: Window | None) -> None:
 def _by_operation(table: Table, board: AlarmBoard, window: Window | None, operations: Sequence[OpName]) -> None:
     """Fill the table with a row for each endpoint: its availability by operation, and its median latency."""
     table.box, table.padding, table.pad_edge = None, (0, 0, 0, 1), False  # seven operations in 80 columns
-    for name in (*(ALL_OPERATIONS[op] for op in operations), "all", "median"):
+    probed: set[str] = {op for endpoint in board.services.values() for op, _ in endpoint.steps}
+    if len(board.services) < len(board.zones):
+        probed.update(operations)
+    columns = [op for op in PROBE_NAMES if op in probed]
+    for name in (*(PROBE_NAMES[op] for op in columns), "all", "median"):
         table.add_column(name.replace(" ", "\n"), justify="right")
     if window is None:
         return
-    for endpoint in board.zones:
+    for endpoint in worst_of(board.zones, window):
         cells = {op: cell for (_, where, op), cell in window.cells.items() if where == endpoint}
-        shares = [cells[op].share if op in cells else None for op in operations]
+        own = board.services[endpoint].probed_with(()) if endpoint in board.services else operations
+        shares = [coloured(cells[op].share if op in cells else None) if op in own else "" for op in columns]
         median = percentile([ms for cell in cells.values() for ms in cell.times_ms], 0.5)
         table.add_row(
             endpoint,
-            *(coloured(share) for share in shares),
+            *shares,
             coloured(window.of_zone(endpoint)),
             "" if median is None else latency(median),
         )

@@ -1,29 +1,28 @@
-"""``blackstart canaries``: watch a running cluster, or any DynamoDB endpoints, and show availability until Ctrl-C."""
+"""``blackstart canaries``: watch services, DynamoDB endpoints or a cluster, and show availability until Ctrl-C."""
 
 from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
-from functools import partial
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated
 
 import typer
-from pydantic import ValidationError
 
 from blackstart.errors import InputError, PlatformError
 from canaries.alarms import ZONE
-from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.config import TABLE, Endpoint
 from canaries.cost import monthly_usd
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.overview import Overview
-from canaries.plan import ALL_OPERATIONS
 from canaries.policy import least_policy
 from canaries.rules.budget import store_objectives
+from canaries.rules.objective import DEFAULT, Objective
 from canaries.series import Series
-from canaries.watch.file import SecondSource, load
+from canaries.services.orders import ServiceOrders
+from canaries.watch.file import ENDPOINTS_MAX
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
@@ -32,12 +31,13 @@ from chaos.commands.watching.again import command_of, take_leave
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
-from chaos.commands.watching.rules import RulesOption, rules_of
+from chaos.commands.watching.request import WatchRequest, wanted_by
+from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
 from chaos.commands.watching.watch import CanaryWatch, summary
 from chaos.machines.claims import Use
 from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
-from chaos.monitoring.endpoints import EndpointCanarySpec, endpoints_watched, is_paid, parse_endpoints
-from chaos.playbook.model import CanarySpec
+from chaos.monitoring.endpoints import endpoints_watched, is_paid
+from chaos.monitoring.writers import Writers
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from reports.phrases import named
 from reports.rundir import RunDir
@@ -46,7 +46,12 @@ from reports.rundir.clock import boot_s
 app = typer.Typer(add_completion=False)
 EndpointOption = Annotated[
     list[str] | None,
-    typer.Option("--endpoint", metavar="[NAME=]URL", help="Any DynamoDB endpoint instead of a cluster, repeatable."),
+    typer.Option(
+        "--endpoint",
+        metavar="[NAME=]WHAT",
+        help="Instead of a cluster, repeatable: get:URL, JOURNEY.yaml@URL, a client such as postgresql://USER@HOST/DB "
+        "or FILE.py:CLASS@HOST, or the plain URL of a DynamoDB endpoint.",
+    ),
 ]
 WatchOption = Annotated[
     str | None,
@@ -73,20 +78,18 @@ KeepTableOption = Annotated[
 PolicyOption = Annotated[
     bool, typer.Option("--print-policy", help="Print the least IAM policy for these options, and send nothing.")
 ]
+AllowWritesOption = Annotated[
+    bool, typer.Option("--allow-writes", help="Let journeys and clients write to the services that they name.")
+]
+WriteLimitOption = Annotated[
+    int | None, typer.Option(min=1, help="How many writes of each journey may stay for good; needed without 'delete'.")
+]
+DeleteWritesOption = Annotated[
+    bool, typer.Option("--delete-writes", help="Delete what the journeys have left to be read again, and exit.")
+]
 READY_LIMIT_S = 60.0
 OF = 3
 """The number of windows an alarm evaluates."""
-
-
-class WatchRequest(NamedTuple):
-    """The canaries' settings, merged from the options and the watch file. Without endpoints, they probe a cluster."""
-
-    spec: CanarySpec
-    table: str
-    endpoints: Sequence[Endpoint]
-    probing: Probing
-    sources: Sequence[SecondSource] = ()
-    watch_file: str | None = None
 
 
 @app.command()
@@ -103,6 +106,9 @@ def canaries(
     table: Annotated[str | None, typer.Option(help="Table to use; created if missing.", show_default=TABLE)] = None,
     keep_table: KeepTableOption = False,
     print_policy: PolicyOption = False,
+    allow_writes: AllowWritesOption = False,
+    write_limit: WriteLimitOption = None,
+    delete_writes: DeleteWritesOption = False,
     yes: Annotated[bool, typer.Option("--yes", help="Accept the cost of requests to AWS.")] = False,
     out: Annotated[Path, typer.Option(help="Where every probe and alarm is recorded.")] = Path("runs"),
     rules: RulesOption = None,
@@ -116,22 +122,28 @@ def canaries(
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout at the end.")] = False,
 ) -> None:
-    """Watch a cluster from every zone, or any DynamoDB endpoints from here, and raise alarms."""
+    """Watch URLs, journeys, data stores or a cluster, and raise alarms for outages, latency and lost data."""
     if show is not None:
         show_breakdown(show, out, by, last, as_json=as_json)
         return
     if by or last:
         raise InputError("--by and --last are for --show", hint="blackstart canaries --show latest --by operation")
     asked = {"interval": interval, "window": window, "timeout": timeout, "threshold": threshold}
-    wanted = wanted_by(watch_file, endpoint or (), table, {name: it for name, it in asked.items() if it is not None})
+    given = {name: value for name, value in asked.items() if value is not None}
+    wanted = wanted_by(watch_file, endpoint or (), table, given, write_limit)
     if cluster is not None and wanted.endpoints:
         raise InputError(f"give --cluster or {'--endpoint' if endpoint else 'endpoints in the watch file'}, not both")
     if print_policy:
-        policy = least_policy(wanted.endpoints, wanted.table, wanted.probing.operations, keep_table=keep_table)
+        policy = least_policy(wanted.databases, wanted.table, wanted.probing.operations, keep_table=keep_table)
         print(json.dumps(policy, indent=2))
+        return
+    writers = Writers(wanted.services, out, warn)
+    if delete_writes:
+        writers.delete_all()
         return
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
+    writers.require_consent(allowed=allow_writes)
     if wanted.endpoints:
         watched = at_endpoints(wanted, keep_table, yes)
     else:
@@ -139,19 +151,20 @@ def canaries(
     spec = wanted.spec
     own, warnings = written.for_canaries([one.az for one in watched.endpoints], spec.window) if written else ((), [])
     listener = listening(metrics, listen)
+    writers.prepare()
     canary_run = CanaryRun(watched, out, command_of(context, None if wanted.endpoints else watched.id))
-    store_objectives(canary_run.run.path, written.file.objectives if written else ())
-    with hangup_interrupts(), registered(watched) as use, running(canary_run, wanted, use) as parts:
+    store_objectives(canary_run.run.path, objectives_for(written, watched))
+    with hangup_interrupts(), registered(watched) as use, running(canary_run, wanted, writers.orders, use) as parts:
         fleet, companion, series, overview = parts
         take_leave(canary_run, receivers)
         tell_receivers(receivers, canary_run, (OF + 1) * spec.window)
-        watch = CanaryWatch(
-            fleet, companion, canary_run, series, spec.window, spec.threshold, own, wanted.probing, overview, warnings
-        )
+        settings = (spec.window, spec.threshold, own, wanted.probing, overview, [*wanted.warnings, *warnings])
+        watch = CanaryWatch(fleet, companion, canary_run, series, *settings, written.file.limits_ms if written else ())
         with serving(watch.meter, listener):
             watch.until(None if seconds is None else boot_s() + seconds, use)
         problems = fleet.stop()
         watch.finish()
+    writers.say_what_stays()
     summary(canary_run.run.path, fleet, watch, overview, as_json)
     if problems:
         raise PlatformError("; ".join(problems))
@@ -162,29 +175,14 @@ def registered(watched: MonitorTarget) -> AbstractContextManager[Use | None]:
     return nullcontext() if watched.state_dir is None else Use(watched.state_dir, "canaries")
 
 
-def wanted_by(watch_file: str | None, urls: Sequence[str], table: str | None, asked: dict[str, Any]) -> WatchRequest:
-    """Merge the watch file with the options, which take precedence. Raises on invalid input."""
-    if watch_file is None:
-        probing = Probing(timed=True, fresh_every=FRESH_EVERY)
-        return WatchRequest(checked(asked, at_endpoints=bool(urls)), table or TABLE, parse_endpoints(urls), probing)
-    file = load(watch_file)
-    if urls:
-        raise InputError("give --watch or --endpoint, not both", hint="A watch file has its own 'endpoints'.")
-    endpoints = sorted((endpoint.resolved() for endpoint in file.endpoints), key=lambda endpoint: endpoint.az)
-    spec = checked(file.model_dump(include={"interval", "window", "timeout"}) | asked, at_endpoints=bool(endpoints))
-    operations = tuple(op for op in ALL_OPERATIONS if op in file.operations or not file.operations)
-    probing = Probing(operations=operations, fresh_every=file.fresh_every, timed=True, excusing=True)
-    return WatchRequest(spec, table or file.table, endpoints, probing, file.sources, watch_file)
-
-
 @contextmanager
 def running(
-    canary_run: CanaryRun, wanted: WatchRequest, use: Use | None
+    canary_run: CanaryRun, wanted: WatchRequest, orders: ServiceOrders | None, use: Use | None
 ) -> Iterator[tuple[CanaryFleet, Companion, Series, Overview]]:
     """Start the canaries and open their stores; always clean up on exit."""
     watched, run = canary_run.watched, canary_run.run
     companion, endpoints = prepared(watched, canary_run, wanted.table)
-    fleet = fleet_on(watched, endpoints, run, wanted)
+    fleet = fleet_on(watched, endpoints, run, wanted, orders)
     ended = "error"
     try:
         with (
@@ -219,38 +217,37 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
         raise
 
 
-def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
-    """Validate canary options with the field names and bounds used in playbooks. Raises :class:`InputError`."""
-    try:
-        return (EndpointCanarySpec if at_endpoints else CanarySpec).model_validate(asked)
-    except ValidationError as error:
-        raise InputError("; ".join(describe(e) for e in error.errors())) from None
-
-
-def describe(error: Mapping[str, Any]) -> str:
-    """Format an option's validation error."""
-    option = "--" + str(error["loc"][0]) if error["loc"] else "--window"
-    return f"{option}: {str(error['msg']).removeprefix('Value error, ')}"
-
-
 def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> MonitorTarget:
     """Confirm any AWS cost and build the canaries' target from endpoints; sends nothing. Raises :class:`InputError`."""
-
-    endpoints, operations = wanted.endpoints, wanted.probing.operations
     agree_to_cost(wanted, agreed=agreed)
     try:
-        keys = KeyChain(on_aws=any(map(is_paid, endpoints)))
-        say = partial(console().print, style="yellow", markup=False, soft_wrap=True)
+        keys = KeyChain(on_aws=any(map(is_paid, wanted.databases))) if wanted.databases else None
         return endpoints_watched(
-            endpoints, keys, keep_table=keep_table, say=say, operations=operations, watch_file=wanted.watch_file
+            wanted.endpoints,
+            keys,
+            keep_table=keep_table,
+            say=warn,
+            operations=wanted.probing.operations,
+            watch_file=wanted.watch_file,
         )
     except NoCredentials as error:
         raise InputError(str(error)) from error
 
 
+def warn(text: str) -> None:
+    console().print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
+
+
+def objectives_for(written: LocatedRules | None, watched: MonitorTarget) -> Sequence[Objective]:
+    if written is not None and written.file.objectives:
+        return written.file.objectives
+    # A budget for each of hundreds of URLs would take much memory, and nobody would read them.
+    return [objective for objective in DEFAULT if not objective.by or len(watched.endpoints) <= ENDPOINTS_MAX]
+
+
 def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
     """Print the estimated AWS cost of the probes and require confirmation. Raises :class:`InputError`."""
-    paid = [endpoint.az for endpoint in wanted.endpoints if is_paid(endpoint)]
+    paid = [endpoint.az for endpoint in wanted.databases if is_paid(endpoint)]
     if not paid:
         return
     interval_s = wanted.spec.interval
@@ -268,7 +265,13 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
         raise InputError("nothing was sent")
 
 
-def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir, wanted: WatchRequest) -> CanaryFleet:
+def fleet_on(
+    watched: MonitorTarget,
+    endpoints: Sequence[Endpoint],
+    run: RunDir,
+    wanted: WatchRequest,
+    orders: ServiceOrders | None,
+) -> CanaryFleet:
     """Configure the fleet of canary processes without starting it."""
     return CanaryFleet(
         run.canaries,
@@ -283,4 +286,5 @@ def fleet_on(watched: MonitorTarget, endpoints: Sequence[Endpoint], run: RunDir,
         probing=wanted.probing,
         keep_bytes=KEEP_BYTES,
         apart=watched.each != ZONE,
+        services=orders,
     )

@@ -11,6 +11,7 @@ from blackstart._shared.documents.problems import DocumentError
 from blackstart._shared.documents.tree import Document
 from blackstart.errors import InputError
 from canaries.alarms import Rule
+from canaries.config import Endpoint
 from canaries.rules.applied import applied, unknown_zones
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import RulesFile, load
@@ -35,11 +36,14 @@ class LocatedRules(NamedTuple):
         warnings = [f"in {self.document.name}, {text}" for text in unknown_zones(self.file, self.document, zones)]
         return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
-    def refuse_never_firing(self, zones: Sequence[str], operations: Sequence[OpName], spec: CanarySpec) -> None:
+    def refuse_never_firing(
+        self, endpoints: Sequence[Endpoint], operations: Sequence[OpName], spec: CanarySpec
+    ) -> None:
         """Raise an error for users that names each rule which can never fire with these canaries."""
-        zones = zones or self._zones_of_cluster()
-        rules = applied(self.file, self.document, zones, spec.window)
-        schedule = ProbeSchedule(dict.fromkeys(zones, operations), spec.interval, spec.window)
+        endpoints = endpoints or [Endpoint(zone, "") for zone in self._zones_of_cluster()]
+        sent = {endpoint.az: endpoint.probed_with(operations) for endpoint in endpoints}
+        rules = applied(self.file, self.document, sent, spec.window)
+        schedule = ProbeSchedule(sent, spec.interval, spec.window)
         dead = never_firing(rules, schedule)
         places = {rule.alert: self.document.where(("rules", at)) for at, rule in enumerate(self.file.rules)}
         if problems := [f"{places[rule.alert]}: {dead[rule.name]}" for rule in rules if rule.name in dead]:

@@ -26,12 +26,14 @@ from canaries.overview import Overview
 from canaries.rules.budget import ErrorBudget, budgets
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.series import Series
+from canaries.services.conditions import ConditionRule
 from canaries.trouble import Trouble, denial_of, reads_only_mark
 from canaries.watchdog import Watchdog
 from chaos.commands.progress import redraws
 from chaos.commands.terminal import console
 from chaos.commands.watching.availability import (
     LONG_S,
+    ROWS_MAX,
     budget_line,
     line,
     phases_table,
@@ -42,6 +44,7 @@ from chaos.commands.watching.availability import (
 )
 from chaos.machines.claims import Use
 from chaos.monitoring.canary_run import CanaryRun, Companion, wall_of
+from reports.phrases import latency, percent
 from reports.rundir.clock import boot_s
 
 LOOK_S = 0.25
@@ -66,6 +69,7 @@ class CanaryWatch:
         probing: Probing = GAME_DAY,
         overview: Overview | None = None,
         warnings: Sequence[str] = (),
+        limits_ms: Sequence[float] = (),
     ) -> None:
         self.fleet = fleet
         self.companion = companion
@@ -98,8 +102,10 @@ class CanaryWatch:
             early=True,
             watchdog=self.watchdog,
             judged=self._keep,
+            services=[endpoint for endpoint in fleet.endpoints if endpoint.steps],
+            limits_ms=limits_ms,
         )
-        sent = {one.az: [op for op in self.operations if op not in one.lacks] for one in fleet.endpoints}
+        sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in fleet.endpoints}
         dead = never_firing(rules, ProbeSchedule(sent, fleet.interval_s, window_s))
         # Resume the alarm state of earlier canaries in this directory, ignoring stale windows.
         now_s, wall_s = boot_s(), time.time()
@@ -114,7 +120,9 @@ class CanaryWatch:
         self.trouble = Trouble()
         self._silent: dict[str, str] = {}
         self._alone = len(self.board.zones) == 1 and not rules
-        self.meter = Meter(fleet.zones, self.board.zones, probing.operations)
+        self.meter = Meter(
+            fleet.zones, self.board.zones, probing.operations, {az: sent[az] for az in self.board.services}
+        )
         self.meter.read_only = self.read_only
         self._shown: Window | None = None
 
@@ -187,6 +195,7 @@ class CanaryWatch:
         self.canary_run.judged()
         self.companion.look(probes)
         self._say_who_is_silent()
+        self._hear_canaries(now_s)
         self._announce(self.board.tick(now_s))
         alarms = [AlarmSeen(alarm.rule.name, alarm.rule.zone, alarm.firing) for alarm in self.board.alarms]
         if self.board.last is not self._shown and self.board.last is not None:
@@ -202,6 +211,16 @@ class CanaryWatch:
         self.meter.budgets = self.budgets
         self.meter.show(self.board.last, alarms, self.overview.newest.values() if self.overview else ())
 
+    def _hear_canaries(self, now_s: float) -> None:
+        """Take the conditions and notes that they have recorded."""
+        for event in self.fleet.events:
+            if event["event"] == "condition":
+                self._announce(self.board.conditions.report(event["endpoint"], event["kind"], event["why"], now_s))
+            else:
+                self.canary_run.emit("note", text=event["text"])
+                self.console.print(f"{clock()} {event['text']}", style="yellow", markup=False, soft_wrap=True)
+        self.fleet.events.clear()
+
     def finish(self) -> None:
         """After the canaries have exited, store the incomplete windows for ``--show``."""
         self.look()
@@ -215,10 +234,22 @@ class CanaryWatch:
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
         for change in changes:
             self.changes.append(change)
-            self.canary_run.emit("alarm", **self._told(change))
-            text = f"{clock()} alarm {change.name} {change.state}{': ' if change.why else ''}{change.why}"
+            why = self._why(change)
+            self.canary_run.emit("alarm", **self._told(change) | ({"why": why} if why else {}))
+            text = f"{clock()} alarm {change.name} {change.state}{': ' if why else ''}{why}"
             style = "bold red" if change.state == "fired" else "green"
             self.console.print(text, style=style, highlight=False, markup=False, soft_wrap=True)
+
+    def _why(self, change: AlarmChange) -> str:
+        """The reason for a change in the user's words, if its availability would not say enough."""
+        share = next(reversed(change.shares), None)
+        if change.rule.within_ms is not None and share is not None:
+            return f"{percent(share)} of the requests were answered within {latency(change.rule.within_ms)}"
+        is_outage = change.state == "fired" and not isinstance(change.rule, ConditionRule)
+        error = self.trouble.errors.get(change.zone) if change.zone in self.board.services else None
+        if is_outage and error:
+            return f"{change.why or f'availability {shown(share)}'}; the last error: {error}"
+        return change.why
 
     def _told(self, change: AlarmChange) -> dict[str, object]:
         own = self.board.own or change.rule.annotations
@@ -259,8 +290,10 @@ class CanaryWatch:
         readings = self.overview.newest.values() if self.overview else ()
         window = next(iter(self.board.windows.unfinished(boot_s())), self.board.last)
         refusals = refusal_lines(window, self.board.each, self.trouble.refusals)
-        lines = [*self.warnings, *self._silent.values(), *refusals, *map(source_line, readings), *self.budget_lines()]
-        phases = [phases_table(self.overview.phases.medians())] if self.overview else []
+        silent = sorted(self._silent.values())[:ROWS_MAX]
+        lines = [*self.warnings, *silent, *refusals, *map(source_line, readings), *self.budget_lines()]
+        medians = self.overview.phases.medians() if self.overview else {}
+        phases = [phases_table(medians)] if medians else []
         return Group(picture(self.board, self.operations, boot_s()), *map(Text, lines), *phases)
 
 
@@ -282,7 +315,8 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
         more |= {"warnings": watch.warnings, "read_only": watch.read_only}
         print(json.dumps({**result, "alarms": changes, "refused": watch.trouble.refused, "cpu_s": cpu, **more}))
         return
-    watch.console.print(phases_table(overview.phases.medians()))
+    if medians := overview.phases.medians():
+        watch.console.print(phases_table(medians))
     for text in watch.budget_lines():
         watch.console.print(text, highlight=False, markup=False, soft_wrap=True)
     said = f"{shown(share)} good"

@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from blackstart._shared.web.bodies import BODY_BYTES_MAX, body_objection, output_objection
 from blackstart._shared.web.client import exchange
 from blackstart._shared.web.network import connect_tcp
 from blackstart.errors import PlatformError
-from chaos.engine.probes.bodies import BODY_BYTES_MAX, body_objection, output_objection
 from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import ADDRESS, Question
 

@@ -8,6 +8,10 @@ zones: []
 watch: {version: 1}
 rules: {}
 notify: {}
+# Journeys and client plug-ins by file name. The watch file finds them in /etc/blackstart.
+files: {}
+# Journeys and clients write to the services that they name, from each zone.
+allowWrites: false
 # Secrets whose keys become environment variables, such as AWS_ACCESS_KEY_ID or the token of a webhook.
 secrets: []
 # An account with an IAM role, in place of keys.

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from blackstart._shared.web.timing import Stopwatch
 from loadgen.address import Address, Timeouts
-from loadgen.client import LoadClient, MaybeSent, NotSent, Stopwatch, signers_for
+from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
 from loadgen.table import Admin, TableFailed
 from loadgen.transport import tls
 from tests.helpers.servers.certificates import certificate

@@ -16,7 +16,7 @@ from canaries.dashboard.source import Follower
 from canaries.plan import ALL_OPERATIONS, STEPS
 from canaries.sources.store import read_newest
 from chaos.cli import run
-from chaos.commands.watching.canaries import wanted_by
+from chaos.commands.watching.request import wanted_by
 from reports.rundir import read_probes
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
+from blackstart._shared.web.bodies import BODY_BYTES_MAX
 from chaos.engine.probes import asking, outside
 from chaos.engine.probes.asking import ProbeTarget, objection
-from chaos.engine.probes.bodies import BODY_BYTES_MAX
 from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.probes import SteadyStateProbe
 from chaos.playbook.questions import Question

@@ -23,7 +23,7 @@ spec:
     metadata:
       labels: {{ toJson $labels }}
       annotations:
-        checksum/settings: {{ list $.Values.watch $.Values.rules $.Values.notify | toJson | sha256sum | quote }}
+        checksum/settings: {{ list $.Values.watch $.Values.rules $.Values.notify $.Values.files | toJson | sha256sum | quote }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9464"
     spec:
@@ -43,6 +43,9 @@ spec:
             {{- end }}{{ end }}
             {{- if $.Values.acceptCost }}
             - --yes
+            {{- end }}
+            {{- if $.Values.allowWrites }}
+            - --allow-writes
             {{- end }}
           env: [{name: HOME, value: /state}, {name: PYTHONUNBUFFERED, value: "1"}, {name: ZONE, value: {{ quote $zone }}}]
           envFrom:

@@ -7,6 +7,9 @@ data:
   {{- range list "watch" "rules" "notify" }}
   {{ . }}.yaml: {{ merge (dict "version" 1) (get $.Values .) | toYaml | quote }}
   {{- end }}
+  {{- range $name, $text := .Values.files }}
+  {{ quote $name }}: {{ quote $text }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service

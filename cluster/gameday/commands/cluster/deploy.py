@@ -95,7 +95,7 @@ def checked(asked: dict[str, Any]) -> DeployOptions:
     """Validate the command line's deployment options with the field names and bounds used in playbooks."""
     from pydantic import ValidationError
 
-    from chaos.commands.watching.canaries import describe
+    from chaos.commands.watching.request import describe
     from cluster.gameday.playbook.deploy import DeployOptions
 
     try:

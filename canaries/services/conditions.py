@@ -1,0 +1,63 @@
+"""Alarms for what is wrong with a service without being an outage. The canary judges them itself. Pure.
+
+They exist beside any rules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Final, Literal
+
+from canaries.alarms import AlarmChange, Rule
+from canaries.config import Endpoint
+from canaries.watchdog import SwitchedAlarm
+
+Kind = Literal["data-lost", "certificate-expires", "write-limit"]
+"""The alarm of an endpoint is called ``KIND-ENDPOINT``."""
+SUMMARIES: Final[dict[Kind, str]] = {
+    "data-lost": "Writes that were acknowledged are missing. The canaries' log says of which time.",
+    "certificate-expires": "The certificate expires soon.",
+    "write-limit": "The canary has reached its limit, and writes no more.",
+}
+CLEARED: Final[dict[Kind, str]] = {
+    "data-lost": "no more data has been found to be lost",
+    "certificate-expires": "the certificate is valid for long enough",
+    "write-limit": "the canary writes again",
+}
+
+
+class ConditionRule(Rule):
+    """The rule of an alarm that only a canary's word switches."""
+
+
+def _kinds_of(endpoint: Endpoint) -> Iterator[Kind]:
+    operations = dict(endpoint.steps)
+    if "request" in operations and endpoint.url.startswith("https:"):
+        yield "certificate-expires"
+    if "write" in operations:
+        yield "data-lost"
+    if "write" in operations and endpoint.url.startswith("http"):  # a client overwrites its keys
+        yield "write-limit"
+
+
+class Conditions:
+    """The alarms of these endpoints."""
+
+    def __init__(self, endpoints: Iterable[Endpoint]) -> None:
+        self._alarms: dict[tuple[str, Kind], SwitchedAlarm] = {}
+        for endpoint in endpoints:
+            for kind in _kinds_of(endpoint):
+                self._alarms[endpoint.az, kind] = SwitchedAlarm(
+                    ConditionRule(f"{kind}-{endpoint.az}", endpoint.az, 0.0)
+                )
+
+    @property
+    def alarms(self) -> tuple[SwitchedAlarm, ...]:
+        return tuple(self._alarms.values())
+
+    def report(self, endpoint: str, kind: Kind, why: str, now_s: float) -> list[AlarmChange]:
+        """Take a canary's word that a condition holds, or with an empty ``why`` that it does not."""
+        alarm = self._alarms.get((endpoint, kind))
+        if alarm is None:
+            return []
+        return alarm.switch(bool(why), now_s, why or CLEARED[kind])

@@ -1,0 +1,182 @@
+"""An application that a canary writes to with a journey."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Final
+
+from blackstart.client import Invocation
+from canaries.services.ledger import Ledger, Write
+from canaries.services.orders import JourneyOrders
+from canaries.services.probing import Failure, Outcome
+from canaries.services.store import Store
+from loadgen.custom.recorder import UNANSWERED, Orders
+from loadgen.journey import visitor
+from loadgen.journey.answers import Answer
+from loadgen.journey.client import JourneyClient, terms_of
+from loadgen.journey.file import JourneyFile, Request, parse
+from loadgen.journey.proof import Proof, Unproven, send_setup
+from loadgen.journey.session import SharedLogin
+from loadgen.journey.site import Failed, NotSent, Site
+from loadgen.workloads.journey import Written
+
+PROOF_S: Final = 30.0
+"""For each request of the proof. The first one may wake the application up."""
+USERS_MAX: Final = 16
+"""Idle ones, each with its session."""
+REFUSALS_MAX: Final = 5
+SETUP_AGAIN_S: Final = 600.0
+"""After so many refused writes in a row the setup is sent again, but no more often: its user or token may be gone."""
+
+
+class _User:
+    """A client of the journey, whose requests together keep to a deadline."""
+
+    def __init__(self, orders: JourneyOrders, file: JourneyFile, setup: Mapping[str, Any], login: SharedLogin) -> None:
+        self.setup = setup
+        self.deadline = 0.0
+        self.status = 0
+        """Of the latest answer; 0 without one."""
+        self.has_written = False
+        """Whether a request of the journey's write that may change something has been answered."""
+        self.site = Site(self._orders)
+        self._host = orders.host
+        self._changing = [request for request in file.journey.write if request.method != "GET"] or file.journey.write
+        source = orders.source
+        self.client = JourneyClient({source: file}, self.site, {source: setup}, self._hear, {source: login})
+
+    def _orders(self) -> Orders:
+        left_s = self.deadline - time.monotonic()
+        if left_s <= 0:
+            raise Failed(UNANSWERED)
+        return Orders(run="", nodes=[], host=self._host, timeout_s=left_s)
+
+    def _hear(self, request: Request, answer: Answer) -> None:
+        self.status = answer.status
+        self.has_written |= any(request is changing for changing in self._changing)
+
+
+class JourneyStore(Store):
+    """``limit_s`` covers all requests of a write, a read or a deletion, with a login."""
+
+    def __init__(self, orders: JourneyOrders, ledger: Ledger, limit_s: float) -> None:
+        self._file = parse(orders.text, orders.source, orders.variables)
+        journey = self._file.journey
+        self._terms = terms_of(orders.source, self._file)
+        self.within_s = journey.read.within
+        self.deletes = bool(journey.delete)
+        self.deletes_by_value = not any(request.names() & journey.captured_by_write() for request in journey.delete)
+        self.reads_one_list = "read" in self._terms.shared
+        self._orders = orders
+        self._ledger = ledger
+        self._limit_s = limit_s
+        self._values = visitor.Ledger(None)
+        self._lock = threading.Lock()
+        self._idle: list[_User] = []
+        self._login = SharedLogin()
+        self._refusals = 0
+        self._set_up_at = -SETUP_AGAIN_S
+
+    def prove(self) -> None:
+        def orders() -> Orders:
+            return Orders(run="", nodes=[], host=self._orders.host, timeout_s=PROOF_S)
+
+        site, source = Site(orders), self._orders.source
+        failures = self._set_up(site)
+        client = JourneyClient({source: self._file}, site, {source: self._setup})
+        proof = Proof(visitor.Visitor(client, self._values), source, self._file)
+        try:
+            proof.run()
+        except Unproven as why:
+            raise Failure("wrong", "; ".join([str(why), *(f"setup: {failure}" for failure in failures)])) from None
+        finally:
+            proof.clean_up()
+            if not self.deletes:
+                self._ledger.count_left(len(proof.written))
+
+    @property
+    def _setup(self) -> dict[str, Any]:
+        return self._ledger.facts.setup or {}
+
+    def _set_up(self, site: Site) -> list[str]:
+        """Send the requests of the setup, and keep what they capture. Returns how some have failed."""
+        try:
+            captured, failures = send_setup(self._file, site)
+        except Unproven as why:
+            raise Failure("fail", str(why)) from None
+        self._ledger.facts.setup = captured
+        self._ledger.save_facts()
+        self._login = SharedLogin()
+        return failures
+
+    def new_write(self) -> Write:
+        return Write(value=self._values.new_value())
+
+    def write(self, write: Write) -> None:
+        if self._needs_setup():
+            with self._user(self._setup) as user:
+                self._set_up(user.site)
+        write.setup = self._setup
+        try:
+            write.details = self._invoke("write", write)
+        except Failure as failure:
+            if 0 < failure.status < 500:
+                self._refusals += 1
+            raise
+        self._refusals = 0
+
+    def _needs_setup(self) -> bool:
+        with self._lock:
+            now = time.monotonic()
+            if self._refusals < REFUSALS_MAX or now < self._set_up_at + SETUP_AGAIN_S:
+                return False
+            self._set_up_at = now
+            return bool(self._file.journey.setup)
+
+    def holds(self, write: Write) -> bool:
+        return write.value in self._invoke("read", write)
+
+    def can_find(self, write: Write) -> bool:
+        return self._file.journey.kept_names() <= write.details.keys()
+
+    def delete(self, write: Write) -> None:
+        self._invoke("delete", write)
+
+    def _invoke(self, function: str, write: Write) -> Any:
+        written = Written(write.value, self._terms, write.details)
+        with self._user(write.setup) as user:
+            try:
+                return user.client.invoke(Invocation(function, write.value, written))
+            except KeyError as missing:  # the journey was changed after the setup or this write
+                raise Failure("fail", f"{missing} was not captured") from None
+            except Failed as error:
+                raise Failure(_outcome_of(error, user), str(error), user.status) from None
+
+    @contextmanager
+    def _user(self, setup: Mapping[str, Any]) -> Iterator[_User]:
+        """The last one used goes first, so that no more of them log in than are busy at once."""
+        with self._lock:
+            user = next((user for user in reversed(self._idle) if user.setup == setup), None)
+            if user is not None:
+                self._idle.remove(user)
+        if user is None:
+            login = self._login if setup == self._setup else SharedLogin()
+            user = _User(self._orders, self._file, setup, login)
+        user.deadline = time.monotonic() + self._limit_s
+        user.status, user.has_written = 0, False
+        try:
+            yield user
+        finally:
+            with self._lock:
+                self._idle.append(user)
+                del self._idle[:-USERS_MAX]
+
+
+def _outcome_of(error: Failed, user: _User) -> Outcome:
+    if isinstance(error, NotSent) and not user.has_written:
+        return "fail"
+    is_refused = 0 < user.status < 500 and "HTTP" in str(error)
+    return "wrong" if is_refused else "unknown"

@@ -1,0 +1,112 @@
+"""The writes that a canary has made to one service and is not yet done with, in a SQLite file.
+
+Every change is synced before the canary acts on it. A ledger that went back in a power cut would expect values that
+have been deleted or overwritten since, and raise a false alarm.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import sqlite3
+import threading
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from blackstart._shared.locks import locked
+
+DIRECTORY = ".canary-writes"
+"""Beside the run directories: a ledger must outlast a change of the other endpoints, which begins a new one."""
+
+
+class Write(msgspec.Struct, kw_only=True):
+    """Times are Unix seconds."""
+
+    value: str
+    key: str = ""
+    """Of a client."""
+    details: dict[str, Any] = {}
+    """What a journey's write has captured, such as an id."""
+    setup: dict[str, Any] = {}
+    """What the journey's setup had captured at that time, such as the user who can see it."""
+    sent: float = 0.0
+    acknowledged: float | None = None
+    ages_s: list[float] = []
+    """At which it is still to be read again. Without any, it no longer counts if it is missing."""
+    due: float = 0.0
+    """When it is next attended to. Until then it is neither deleted nor overwritten."""
+    failures: int = 0
+
+
+class Facts(msgspec.Struct, kw_only=True):
+    id: str
+    """Keeps this ledger's keys apart from those of other canaries."""
+    is_proved: bool = False
+    setup: dict[str, Any] | None = None
+    left: int = 0
+    """The writes that stay in the service for good."""
+    loss: str = ""
+    """The latest, in words."""
+    loss_found: float = 0.0
+
+
+@contextmanager
+def opened(path: Path) -> Iterator[Ledger]:
+    """Raises :class:`BlockingIOError` if other canaries have it, and errors of the file or of SQLite."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    os.close(os.open(path, os.O_CREAT | os.O_RDWR, 0o600))  # what a setup captures may be a token
+    with (
+        locked(path.with_suffix(".lock"), create=True, wait=False),
+        closing(sqlite3.connect(path, isolation_level=None, check_same_thread=False)) as db,
+    ):
+        yield Ledger(db)
+
+
+class Ledger:
+    """Thread-safe. Whoever changes a write or the facts saves them."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        db.executescript("""
+            PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=100;
+            CREATE TABLE IF NOT EXISTS writes (value TEXT PRIMARY KEY, json BLOB NOT NULL);
+            CREATE TABLE IF NOT EXISTS facts (one INTEGER PRIMARY KEY, json BLOB NOT NULL);
+        """)
+        self.lock = threading.RLock()
+        self._db = db
+        self._writes: dict[str, Write] = {}
+        for value, json in db.execute("SELECT value, json FROM writes"):
+            self._writes[value] = msgspec.json.decode(json, type=Write)
+        if stored := db.execute("SELECT json FROM facts").fetchone():
+            self.facts = msgspec.json.decode(stored[0], type=Facts)
+        else:
+            self.facts = Facts(id=secrets.token_hex(4))
+            self.save_facts()
+
+    def writes(self) -> list[Write]:
+        """The oldest first."""
+        with self.lock:
+            return sorted(self._writes.values(), key=lambda write: write.sent)
+
+    def save(self, write: Write) -> None:
+        with self.lock:
+            self._db.execute("REPLACE INTO writes VALUES (?, ?)", (write.value, msgspec.json.encode(write)))
+            self._writes[write.value] = write
+
+    def remove(self, write: Write) -> None:
+        with self.lock:
+            self._db.execute("DELETE FROM writes WHERE value = ?", (write.value,))
+            self._writes.pop(write.value, None)
+
+    def save_facts(self) -> None:
+        with self.lock:
+            self._db.execute("REPLACE INTO facts VALUES (1, ?)", (msgspec.json.encode(self.facts),))
+
+    def count_left(self, writes: int) -> None:
+        """Add to the writes that stay in the service for good."""
+        with self.lock:
+            self.facts.left += writes
+            self.save_facts()

@@ -1,0 +1,58 @@
+"""What the canary of other services is to do. It has secrets, so it is on disk only until the canary has read it."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class Page(msgspec.Struct, frozen=True, kw_only=True, tag=True):
+    """A URL, and what its answer must be like."""
+
+    name: str
+    url: str
+    method: str = "GET"
+    headers: dict[str, str] = {}
+    ca_file: str | None = None
+    statuses: tuple[int, ...] = ()
+    """Empty for any of 2xx."""
+    body: str | None = None
+    wanted_headers: dict[str, str] = {}
+    certificate_s: float | None = None
+    """How long its certificate must still be valid; None for the default."""
+
+
+class Writing(msgspec.Struct, frozen=True, kw_only=True):
+    """A service that the canary writes to."""
+
+    name: str
+    host: str
+    what: str
+    """What is written where, in words."""
+    ledger: str
+    """The file name of its ledger."""
+    ages_s: tuple[float, ...] = ()
+    """When a sample of the writes is read again."""
+    expires_s: float | None = None
+    limit: int | None = None
+    """How many writes may stay in the service for good."""
+
+
+class JourneyOrders(Writing, frozen=True, kw_only=True, tag=True):
+    source: str
+    text: str
+    variables: dict[str, str] = {}
+
+
+class ClientOrders(Writing, frozen=True, kw_only=True, tag=True):
+    client: str
+    settings: dict[str, str] = {}
+    password: str | None = None
+
+
+Service = Page | JourneyOrders | ClientOrders
+
+
+class ServiceOrders(msgspec.Struct, frozen=True):
+    services: tuple[Service, ...]
+    ledgers: str
+    """Their directory."""

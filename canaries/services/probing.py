@@ -1,0 +1,67 @@
+"""What the probes of all services have in common: their failures, and their record."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, Literal
+
+from canaries.config import CANARY, Endpoint
+from canaries.services.conditions import Kind
+from reports.rundir.clock import boot_s
+from reports.rundir.probes import Probe, ProbeLog, ProbeOp
+
+Outcome = Literal["fail", "unknown", "wrong"]
+
+
+class Failure(Exception):
+    """A probe has not succeeded. ``status`` is that of an HTTP answer. The message holds no secret."""
+
+    def __init__(self, outcome: Outcome, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.outcome = outcome
+        self.status = status
+
+
+class Recorder:
+    """The canary's record. Thread-safe."""
+
+    def __init__(self, log: ProbeLog) -> None:
+        self.sent = 0
+        self.good = 0
+        self._log = log
+        self._lock = threading.Lock()
+        self._conditions: dict[tuple[str, Kind], str] = {}
+
+    @contextmanager
+    def probe(self, endpoint: Endpoint, op: ProbeOp, key: str = "") -> Iterator[dict[str, Any]]:
+        """Record the block as a probe, also if it raises a :class:`Failure`. It gets a mapping for further fields."""
+        began_s = boot_s()
+        fields: dict[str, Any] = {"op": op, "key": key, "outcome": "ok"}
+        try:
+            yield fields
+        except Failure as failure:
+            fields.update(outcome=failure.outcome, error=str(failure), status=failure.status)
+            self._record(endpoint, began_s, fields)
+            raise
+        self._record(endpoint, began_s, fields)
+
+    def _record(self, endpoint: Endpoint, began_s: float, fields: dict[str, Any]) -> None:
+        took_ms = round((boot_s() - began_s) * 1000, 2)
+        place: dict[str, Any] = {"az": CANARY, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
+        probe = Probe(boot=round(began_s, 4), ms=took_ms, **place, **fields)
+        with self._lock:
+            self.sent += 1
+            self.good += probe.good
+            self._log.append(probe)
+
+    def condition(self, endpoint: str, kind: Kind, why: str) -> None:
+        """Record that a condition holds, or with an empty ``why`` that it does not, unless that is known."""
+        if self._conditions.get((endpoint, kind)) != why:
+            self._conditions[endpoint, kind] = why
+            self.event("condition", endpoint=endpoint, kind=kind, why=why)
+
+    def event(self, event: str, **fields: Any) -> None:
+        with self._lock:
+            self._log.append({"event": event, "boot": boot_s(), **fields})

@@ -1,0 +1,232 @@
+"""Reads a canary's old writes again, reports those that are lost, and deletes those that it is done with.
+
+Only reads that succeed count. That is not enough, because a proxy without its backend may answer 404 to everything:
+a write is lost only if it stays missing while another one, the witness, is found.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from canaries.config import Endpoint
+from canaries.services.ledger import Ledger, Write
+from canaries.services.orders import Writing
+from canaries.services.probing import Failure, Recorder
+from canaries.services.store import Store
+from reports.phrases import counted, moment
+
+CONFIRMATIONS: Final = 3
+"""Reads in a row of the witness, and of the missing write. In turns, a load balancer could alternate with them."""
+RETRY_S: Final = 5.0
+FAILURES_MAX: Final = 5
+"""A write that can be neither read nor deleted so often, while the service works, is given up."""
+ALARM_S: Final = 900.0
+"""Lost data does not come back, so its alarm clears when no more has been found for so long."""
+LEFT_MAX: Final = 1000
+"""The default limit for writes that could not be deleted."""
+EXPIRY_MARGIN: Final = 0.9
+"""A write counts for this share of its life: servers round, and their clocks differ."""
+
+
+class Rechecks:
+    """Attends to the writes of a ledger when they are due."""
+
+    def __init__(
+        self,
+        orders: Writing,
+        endpoint: Endpoint,
+        store: Store,
+        ledger: Ledger,
+        recorder: Recorder,
+        stopping: threading.Event,
+    ) -> None:
+        self._orders = orders
+        self._endpoint = endpoint
+        self._store = store
+        self._ledger = ledger
+        self._recorder = recorder
+        self._stopping = stopping
+        self._turn = threading.Lock()
+        self._missing_since: float | None = None
+        self._noted_at = -ALARM_S
+
+    @property
+    def is_at_limit(self) -> bool:
+        return self._ledger.facts.left >= (self._orders.limit or LEFT_MAX)
+
+    def must_show(self, write: Write) -> bool:
+        """Whether a write is acknowledged, old enough to be visible, and too young to have expired."""
+        now, expires_s = time.time(), self._orders.expires_s
+        if write.acknowledged is None or now < write.acknowledged + self._store.within_s:
+            return False
+        if expires_s is not None and now >= write.sent + EXPIRY_MARGIN * expires_s:
+            return False
+        return self._store.can_find(write)
+
+    def attend(self) -> None:
+        """Work through the writes that are due, unless another thread does."""
+        if not self._turn.acquire(blocking=False):
+            return
+        try:
+            due = [write for write in self._ledger.writes() if write.due <= time.time()]
+            for write in sorted(due, key=lambda write: write.due):
+                if self._stopping.is_set() or not self._attend_to(write):
+                    break
+            self._report()
+        finally:
+            self._turn.release()
+
+    def _attend_to(self, write: Write) -> bool:
+        """Returns whether the next one may be tried, which is pointless in an outage."""
+        try:
+            if write.ages_s and self.must_show(write):
+                return self._recheck(write)
+            return self._release(write, is_there=False)
+        except Failure as failure:
+            self._retry(write, failure)
+            return False
+
+    # Reading again.
+
+    def _recheck(self, write: Write) -> bool:
+        if not self._store.holds(write):
+            self._judge_missing(write)
+            return False
+        self._missing_since = None
+        write.failures = 0
+        write.ages_s = [age_s for age_s in write.ages_s[1:] if write.sent + age_s > time.time()]
+        if not write.ages_s:
+            return self._release(write, is_there=True)
+        write.due = write.sent + write.ages_s[0]
+        self._ledger.save(write)
+        return True
+
+    def _judge_missing(self, write: Write) -> None:
+        """The write stays due unless it is settled, so each round looks at it again."""
+        if not self._has_witness(write):
+            self._missing_since = None
+            if self._store.reads_one_list and self._is_answering(write):
+                self._release(write, is_there=False)  # it may only have dropped off the end of the list
+            return
+        # An application that has just started may find its old data only after its new.
+        if self._missing_since is None:
+            self._missing_since = time.monotonic()
+        if time.monotonic() < self._missing_since + RETRY_S:
+            return
+        if any(self._store.holds(write) for _ in range(CONFIRMATIONS)):
+            return
+        self._survey(write)
+
+    def _witnesses(self, write: Write) -> list[Write]:
+        others = [other for other in self._ledger.writes() if other is not write and self.must_show(other)]
+        return [*others[-1:], *others[:1]]
+
+    def _has_witness(self, write: Write) -> bool:
+        witnesses = self._witnesses(write)
+        if self._store.reads_one_list:
+            witnesses = [other for other in witnesses if other.sent < write.sent]
+        return any(map(self._is_surely_there, witnesses))
+
+    def _is_answering(self, write: Write) -> bool:
+        """Whether the service shows some other write."""
+        with suppress(Failure):
+            return any(map(self._is_surely_there, self._witnesses(write)))
+        return False
+
+    def _is_surely_there(self, write: Write) -> bool:
+        return all(self._store.holds(write) for _ in range(CONFIRMATIONS))
+
+    def _survey(self, first: Write) -> None:
+        """Read all writes that are held, to see which time is lost, and report it."""
+        lost = [first]
+        kept: list[Write] = []
+        with suppress(Failure):  # the alarm must not wait for a more exact time
+            for write in self._ledger.writes():
+                if write is not first and write.ages_s and self.must_show(write) and not self._stopping.is_set():
+                    (kept if self._store.holds(write) else lost).append(write)
+        if not self._has_witness(first) or not self.must_show(first):
+            return
+        if self._store.reads_one_list:
+            lost = [write for write in lost if write is first or any(other.sent < write.sent for other in kept)]
+        self._missing_since = None
+        self._ledger.facts.loss = describe_loss(lost, kept)
+        self._ledger.facts.loss_found = time.time()
+        self._ledger.save_facts()
+        # They are not deleted: their ids may be somebody else's by now.
+        for write in lost:
+            self._ledger.remove(write)
+
+    # Letting go.
+
+    def _release(self, write: Write, *, is_there: bool) -> bool:
+        """Be done with a write. ``is_there`` if a read has just shown it."""
+        store = self._store
+        if write.ages_s or is_there:
+            write.ages_s = []
+            self._ledger.save(write)
+        if store.deletes and not self._delete(write, is_there=is_there):
+            return False
+        if self.is_at_limit and not store.deletes and write is self._ledger.writes()[-1]:
+            write.due = time.time() + ALARM_S  # the rounds need something to read
+            return True
+        self._ledger.remove(write)
+        return True
+
+    def _delete(self, write: Write, *, is_there: bool) -> bool:
+        """Delete a write if it is there. Returns whether that is settled."""
+        store = self._store
+        if not store.can_find(write):
+            return True
+        if not (is_there or store.holds(write)):
+            return self._let_go_of_missing(write)
+        with self._recorder.probe(self._endpoint, "delete", write.value):
+            store.delete(write)
+        return True
+
+    def _let_go_of_missing(self, write: Write) -> bool:
+        if self._witnesses(write) and not self._is_answering(write):
+            return False
+        if not self._store.reads_one_list or write.acknowledged is None:
+            return True
+        if self._store.deletes_by_value:
+            self._store.delete(write)
+        else:
+            self._ledger.count_left(1)
+        return True
+
+    def _retry(self, write: Write, failure: Failure) -> None:
+        write.due = time.time() + RETRY_S
+        if failure.outcome == "fail" or not self._is_answering(write):
+            return
+        write.failures += 1
+        if write.failures < FAILURES_MAX:
+            return
+        self._ledger.remove(write)
+        if self._store.deletes:
+            self._ledger.count_left(1)
+        if time.monotonic() >= self._noted_at + ALARM_S:
+            self._noted_at = time.monotonic()
+            text = f"endpoint {self._orders.name}: the write of {moment(write.sent)} is given up: {failure}"
+            self._recorder.event("note", text=text)
+
+    def _report(self) -> None:
+        facts, name = self._ledger.facts, self._orders.name
+        is_recent = time.time() < facts.loss_found + ALARM_S
+        self._recorder.condition(name, "data-lost", facts.loss if is_recent else "")
+        why = f"the canary has left {counted(facts.left, 'write')} in the service, and writes no more; raise its limit"
+        self._recorder.condition(name, "write-limit", why if self.is_at_limit else "")
+
+
+def describe_loss(lost: Sequence[Write], kept: Sequence[Write]) -> str:
+    """The time whose writes are lost, and how far it may reach beyond those of the sample."""
+    first, last = min(write.sent for write in lost), max(write.sent for write in lost)
+    when = f"at {moment(first)}" if len(lost) == 1 else f"from {moment(first)} to {moment(last)}"
+    count = f"{len(lost)} of {counted(len(lost) + len(kept), 'acknowledged write')} missing or older"
+    before = max((write.sent for write in kept if write.sent < first), default=None)
+    if before is None:
+        return f"data written {when} is lost ({count}); no earlier write was found"
+    return f"data written {when} is lost ({count}); the last earlier write that was found is of {moment(before)}"

@@ -1,0 +1,45 @@
+"""The interface of a service that a canary writes to."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+from canaries.services.ledger import Write
+
+
+class Store(ABC):
+    """Its requests raise :class:`~canaries.services.probing.Failure`, and may be made from several threads."""
+
+    within_s = 0.0
+    """How long after its acknowledgement a write may be missing."""
+    reuses_keys = False
+    """Whether later writes take the place of earlier ones, so that nothing piles up."""
+    deletes = False
+    deletes_by_value = False
+    """Whether a deletion cannot hit anything else, even if the write is no longer there."""
+    reads_one_list = False
+    """Whether all writes are looked for in one list, which may show only the latest."""
+    reads_consume = False
+
+    @abstractmethod
+    def prove(self) -> None:
+        """Show that the service takes a write, and that a read can tell whether it is there."""
+
+    @abstractmethod
+    def new_write(self) -> Write:
+        """A write that is not sent yet. The ledger is locked until it has it."""
+
+    @abstractmethod
+    def write(self, write: Write) -> None:
+        """Send a write, and add what is needed to find it. The outcome ``fail`` says that it has had no effect."""
+
+    @abstractmethod
+    def holds(self, write: Write) -> bool:
+        """Whether a read that succeeds shows a write."""
+
+    def can_find(self, write: Write) -> bool:
+        """Whether a write can be looked for. One that was not acknowledged may lack its id."""
+        return True
+
+    def delete(self, write: Write) -> None:
+        raise NotImplementedError

@@ -1,0 +1,137 @@
+"""The rounds of a canary that writes: a new value, and a read that must show it."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from canaries.config import Endpoint
+from canaries.services.ledger import Ledger, Write, opened
+from canaries.services.orders import ClientOrders, JourneyOrders, Writing
+from canaries.services.probing import Failure, Recorder
+from canaries.services.rechecks import Rechecks
+from canaries.services.store import Store
+
+SAMPLE: Final = 100
+"""So many writes at most are held for each age."""
+UNSURE_S: Final = 3600.0
+"""A write without an answer may still take effect, so its key is not used again for so long."""
+UNSURE_MAX: Final = 1000
+"""So many of a journey's writes without an answer are remembered, to be deleted if they turn up."""
+
+
+@contextmanager
+def store_of(orders: JourneyOrders | ClientOrders, ledgers: Path, limit_s: float) -> Iterator[tuple[Store, Ledger]]:
+    """A service with its ledger. Each kind is imported only here, since a canary of URLs needs neither."""
+    with opened(ledgers / orders.ledger) as ledger:
+        if isinstance(orders, JourneyOrders):
+            from canaries.services.journey_store import JourneyStore
+
+            yield JourneyStore(orders, ledger, limit_s), ledger
+        else:
+            from canaries.services.client_store import ClientStore
+
+            yield ClientStore(orders, ledger, limit_s), ledger
+
+
+class WritingCanary:
+    """Rounds may overlap. ``limit_s`` is how long a probe may take."""
+
+    def __init__(
+        self,
+        orders: Writing,
+        endpoint: Endpoint,
+        store: Store,
+        ledger: Ledger,
+        recorder: Recorder,
+        stopping: threading.Event,
+        limit_s: float,
+    ) -> None:
+        self._orders = orders
+        self._endpoint = endpoint
+        self._store = store
+        self._ledger = ledger
+        self._recorder = recorder
+        self._limit_s = limit_s
+        self._hold_s = store.within_s + 3 * limit_s
+        """Until then a write may be read back."""
+        self._rechecks = Rechecks(orders, endpoint, store, ledger, recorder, stopping)
+        self._stopping = stopping
+
+    def round(self) -> None:
+        write = self._write()
+        if self._store.within_s or (write is None and not self._store.reads_consume):
+            write = self._newest_readable()
+        if write is not None and not self._stopping.is_set():
+            self._read(write)
+        self._rechecks.attend()
+
+    def _write(self) -> Write | None:
+        """None unless it is acknowledged."""
+        write = self._begin()
+        if write is None:
+            return None
+        try:
+            with self._recorder.probe(self._endpoint, "write", write.key or write.value):
+                self._store.write(write)
+        except Failure as failure:
+            self._give_up(write, had_no_effect=failure.outcome == "fail")
+            return None
+        write.acknowledged = time.time()
+        self._schedule(write)
+        return write
+
+    def _begin(self) -> Write | None:
+        """Record a write before it is sent. None if the limit forbids another."""
+        ledger, store = self._ledger, self._store
+        with ledger.lock:
+            if self._rechecks.is_at_limit:
+                return None
+            write = store.new_write()
+            write.sent = time.time()
+            write.due = write.sent + (UNSURE_S if store.reuses_keys else self._hold_s)
+            ledger.save(write)
+            if not (store.deletes or store.reuses_keys):
+                ledger.count_left(1)
+        return write
+
+    def _give_up(self, write: Write, *, had_no_effect: bool) -> None:
+        store = self._store
+        if store.reuses_keys and not had_no_effect:
+            return
+        if had_no_effect and not (store.deletes or store.reuses_keys):
+            self._ledger.count_left(-1)
+        unsure = sum(other.acknowledged is None for other in self._ledger.writes())
+        if had_no_effect or not store.deletes or not store.can_find(write) or unsure > UNSURE_MAX:
+            self._ledger.remove(write)
+        else:
+            self._ledger.save(write)
+
+    def _schedule(self, write: Write) -> None:
+        """Choose the ages at which an acknowledged write is read again: each, unless another is held for about it."""
+        ages_s = self._orders.ages_s
+        with self._ledger.lock:
+            others = self._ledger.writes()
+            for number, age_s in enumerate(ages_s):
+                latest = max((other.sent for other in others if age_s in other.ages_s), default=-math.inf)
+                if abs(write.sent - latest) >= age_s / SAMPLE:
+                    write.ages_s = list(ages_s[: number + 1])
+            write.due = write.sent + max([self._hold_s, *write.ages_s[:1]])
+            self._ledger.save(write)
+
+    def _newest_readable(self) -> Write | None:
+        """The latest write that must show by now, and that will not be deleted or overwritten during a read."""
+        for write in reversed(self._ledger.writes()):
+            if self._rechecks.must_show(write) and write.due > time.time() + self._limit_s:
+                return write
+        return None
+
+    def _read(self, write: Write) -> None:
+        with suppress(Failure), self._recorder.probe(self._endpoint, "read", write.key or write.value):
+            if not self._store.holds(write):
+                raise Failure("wrong", "the read does not show a write that was acknowledged")

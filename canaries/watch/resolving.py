@@ -1,0 +1,164 @@
+"""Turns the entries of a watch file into the canaries' endpoints and orders."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import urlsplit
+
+import msgspec
+
+from blackstart._shared.documents import source
+from blackstart.errors import InputError
+from canaries.config import Endpoint
+from canaries.services.orders import ClientOrders, JourneyOrders, Page, Service
+from canaries.services.page import origin_of, tls_context
+from canaries.services.rechecks import EXPIRY_MARGIN
+from canaries.watch.endpoint import WatchedEndpoint
+from loadgen.address import proxy_for, region_of
+from loadgen.clients import SHIPPED
+from loadgen.clients.base import PASSWORD_VARIABLE, TABLE
+from loadgen.journey.templates import without_secrets
+
+if TYPE_CHECKING:
+    from loadgen.journey.file import Journey
+
+
+class Resolved(NamedTuple):
+    endpoint: Endpoint
+    service: Service | None = None
+    """None for DynamoDB."""
+    warnings: tuple[str, ...] = ()
+    """What its canary cannot see."""
+
+
+def resolved(entry: WatchedEndpoint, variables: Mapping[str, str]) -> Resolved:
+    """``variables`` were put into the entry. Raises errors with exit code 2; nothing is sent."""
+    if entry.http is not None:
+        return _page(entry, entry.http, variables)
+    if entry.journey is not None:
+        return _journey(entry, Path(entry.journey), variables)
+    if entry.client is not None:
+        return _client(entry, entry.client)
+    url = str(entry.url)
+    region = entry.region or region_of(origin_of(url).host)
+    return Resolved(_endpoint(entry, url, region=region, table=entry.table or ""))
+
+
+def _endpoint(entry: WatchedEndpoint, url: str, **fields: Any) -> Endpoint:
+    return Endpoint(entry.called, url, zone=entry.az or "", service=entry.service or "", **fields)
+
+
+def _shown(url: str, variables: Mapping[str, str]) -> str:
+    """A URL for records and pages: without its query, and without the values of variables in its path."""
+    return origin_of(url).url + without_secrets(urlsplit(url).path, variables)
+
+
+def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Resolved:
+    ca_file = entry.ca_file and str(Path(entry.ca_file).expanduser().absolute())
+    try:
+        proxy_for(origin_of(url))
+        if ca_file:
+            tls_context(ca_file)
+    except ValueError as error:
+        raise InputError(str(error)) from None
+    except OSError as error:
+        raise InputError(f"endpoint {entry.called}: {ca_file} cannot be read as certificates: {error}") from None
+    page = Page(
+        name=entry.called,
+        url=url,
+        method=entry.method,
+        headers=entry.headers,
+        ca_file=ca_file,
+        statuses=tuple(entry.expect.status),
+        body=entry.expect.body,
+        wanted_headers=entry.expect.headers,
+        certificate_s=entry.expect.certificate,
+    )
+    shown = _shown(url, variables)
+    step = f"{entry.method} {urlsplit(shown).path or '/'}"
+    return Resolved(_endpoint(entry, shown, steps=(("request", step),)), page)
+
+
+def _writing(entry: WatchedEndpoint, *identity: object) -> dict[str, Any]:
+    """The fields of all orders that write. Another ``identity`` begins another ledger."""
+    ages_s = sorted(set(entry.recheck))
+    if entry.expires is not None and ages_s:
+        # A read must have time to be confirmed before the write may be gone.
+        ages_s = [age_s for age_s in ages_s if age_s <= entry.expires * EXPIRY_MARGIN**2] or [entry.expires / 2]
+    digest = hashlib.sha256(msgspec.json.encode([entry.called, entry.host, *identity])).hexdigest()
+    return {
+        "name": entry.called,
+        "host": entry.host,
+        "ledger": f"{digest[:16]}.sqlite",
+        "ages_s": tuple(ages_s),
+        "expires_s": entry.expires,
+    }
+
+
+def _journey(entry: WatchedEndpoint, path: Path, variables: Mapping[str, str]) -> Resolved:
+    from loadgen.journey.file import parse  # only here, since it needs an HTML parser
+
+    text = source.read_text(path)
+    journey, used = parse(text, str(path), os.environ)
+    if not journey.delete and entry.limit is None:
+        raise InputError(
+            f"{path} has no 'delete', so a canary would fill {entry.called} without end",
+            hint="Add 'delete' to it, or limit its writes: 'limit' in a watch file, or --write-limit.",
+        )
+    steps = [("write", journey.write_label), ("read", journey.read.label)]
+    host = _shown(str(entry.host), variables)
+    if journey.delete:
+        steps.append(("delete", journey.delete[-1].label))
+        what = f"{journey.write_label} at {host}, and deletes them with {journey.delete[-1].label}"
+    else:
+        what = f"{journey.write_label} at {host}, at most {entry.limit:,} times in all, and deletes nothing"
+    orders = JourneyOrders(
+        **_writing(entry, journey.write_label, journey.read.label),
+        what=f"values with {what}",
+        limit=entry.limit,
+        source=path.name,
+        text=text,
+        variables=dict(used),
+    )
+    return Resolved(_endpoint(entry, host, steps=tuple(steps)), orders, _warnings_of(journey, entry))
+
+
+def _warnings_of(journey: Journey, entry: WatchedEndpoint) -> tuple[str, ...]:
+    warnings = []
+    if any(step.command for step in journey.setup):
+        warnings.append(f"endpoint {entry.called}: canaries do not run the commands of a journey's setup")
+    if entry.recheck and not journey.names_the_write(journey.read):
+        why = "its read is a list, so a loss is seen only while that shows an older write; read by {value} or by an id"
+        warnings.append(f"endpoint {entry.called}: {why}")
+    return tuple(warnings)
+
+
+def _client(entry: WatchedEndpoint, client: str) -> Resolved:
+    settings = {name: str(value) for name, value in entry.settings.items()}
+    shipped = SHIPPED.get(client)
+    port = settings.get("port") or (shipped.defaults["port"] if shipped else "")
+    host = f"[{entry.host}]" if ":" in str(entry.host) else entry.host
+    place = f"{host}:{port}" if port else str(host)
+    fields = _writing(entry, client, sorted(settings.items()))
+    warnings: tuple[str, ...] = ()
+    if shipped and (shipped.is_queue or (shipped.is_in_memory and entry.expires is None)):
+        fields["ages_s"] = ()
+        why = "reading a queue empties it" if shipped.is_queue else "it may drop any key; give it 'expires'"
+        if entry.recheck:
+            warnings = (f"endpoint {entry.called} is not watched for lost data: {why}",)
+    what = ["queues" if shipped and shipped.is_queue else "keys", "called blackstart-canary-*"]
+    if shipped and shipped.has_table:
+        what.append(f"in the table {TABLE}")
+    orders = ClientOrders(
+        **fields,
+        what=f"{' '.join(what)} at {place}, through the client {client}",
+        client=str(Path(client).absolute()) if ":" in client else client,
+        settings=settings,
+        password=entry.password if entry.password is not None else os.environ.get(PASSWORD_VARIABLE),
+    )
+    url = f"{client}://{place}" if shipped else f"client://{place}"
+    return Resolved(_endpoint(entry, url, steps=(("write", ""), ("read", ""))), orders, warnings)

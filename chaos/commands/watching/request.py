@@ -1,0 +1,114 @@
+"""What ``blackstart canaries`` is asked to watch, from its options and its watch file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from pydantic import ValidationError
+
+from blackstart.errors import InputError
+from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.plan import ALL_OPERATIONS
+from canaries.services.orders import Service
+from canaries.watch.argument import entry_of
+from canaries.watch.endpoint import WatchedEndpoint
+from canaries.watch.file import KIND, SecondSource, load
+from canaries.watch.resolving import Resolved, resolved
+from chaos.monitoring.endpoints import EndpointCanarySpec, parse_endpoints
+from chaos.playbook.model import CanarySpec
+
+
+class WatchRequest(NamedTuple):
+    """The canaries' settings, merged from the options and the watch file. Without endpoints, they probe a cluster."""
+
+    spec: CanarySpec
+    table: str
+    endpoints: Sequence[Endpoint]
+    probing: Probing
+    sources: Sequence[SecondSource] = ()
+    watch_file: str | None = None
+    services: Sequence[Service] = ()
+    """The orders for those of the endpoints that are not DynamoDB's."""
+    warnings: Sequence[str] = ()
+
+    @property
+    def databases(self) -> list[Endpoint]:
+        """The DynamoDB endpoints."""
+        return [endpoint for endpoint in self.endpoints if not endpoint.steps]
+
+    def with_endpoints(self, found: Sequence[Resolved]) -> WatchRequest:
+        return self._replace(
+            endpoints=sorted((entry.endpoint for entry in found), key=lambda endpoint: endpoint.az),
+            services=[entry.service for entry in found if entry.service is not None],
+            warnings=[warning for entry in found for warning in entry.warnings],
+        )
+
+
+def wanted_by(
+    watch_file: str | None,
+    arguments: Sequence[str],
+    table: str | None,
+    asked: dict[str, Any],
+    write_limit: int | None = None,
+) -> WatchRequest:
+    """Merge the watch file with the options, which take precedence. ``arguments`` are those of ``--endpoint``."""
+    if watch_file is None:
+        spec = checked(asked, at_endpoints=bool(arguments))
+        wanted = WatchRequest(spec, table or TABLE, (), Probing(timed=True, fresh_every=FRESH_EVERY))
+        return wanted.with_endpoints(_of_arguments(arguments, write_limit))
+    file = load(watch_file)
+    if arguments:
+        raise InputError("give --watch or --endpoint, not both", hint="A watch file has its own 'endpoints'.")
+    settings = file.model_dump(include={"interval", "window", "timeout"}) | asked
+    spec = checked(settings, at_endpoints=bool(file.endpoints))
+    operations = tuple(op for op in ALL_OPERATIONS if op in file.operations or not file.operations)
+    probing = Probing(operations=operations, fresh_every=file.fresh_every, timed=True, excusing=True)
+    wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file)
+    return wanted.with_endpoints([resolved(_limited(entry, write_limit), file.variables) for entry in file.endpoints])
+
+
+def _limited(entry: WatchedEndpoint, write_limit: int | None) -> WatchedEndpoint:
+    if entry.journey is None or write_limit is None:
+        return entry
+    return entry.model_copy(update={"limit": write_limit})
+
+
+def _of_arguments(arguments: Sequence[str], write_limit: int | None) -> list[Resolved]:
+    entries = [_entry(text) for text in arguments]
+    databases = parse_endpoints([text for text, entry in zip(arguments, entries, strict=True) if entry is None])
+    found = {endpoint.az: Resolved(endpoint) for endpoint in databases}
+    for entry in filter(None, entries):
+        if entry.called in found:
+            raise InputError(f"--endpoint: two are called {entry.called}", hint="Give each a name: NAME=...")
+        found[entry.called] = resolved(_limited(entry, write_limit), {})
+    return list(found.values())
+
+
+def _entry(argument: str) -> WatchedEndpoint | None:
+    """None for a DynamoDB endpoint."""
+    try:
+        fields = entry_of(argument)
+        return None if fields is None else WatchedEndpoint.model_validate(fields)
+    except ValidationError as error:
+        problem = error.errors()[0]
+        message = str(problem["msg"]).removeprefix("Value error, ")
+        if problem["loc"] == ("name",):
+            message = f"{problem['input']!r} {KIND.hints['name']}"
+        raise InputError(f"--endpoint: {message}") from None
+    except ValueError as error:
+        raise InputError(f"--endpoint: {error}") from None
+
+
+def checked(asked: dict[str, Any], *, at_endpoints: bool = False) -> CanarySpec:
+    """Validate canary options with the field names and bounds used in playbooks. Raises :class:`InputError`."""
+    try:
+        return (EndpointCanarySpec if at_endpoints else CanarySpec).model_validate(asked)
+    except ValidationError as error:
+        raise InputError("; ".join(describe(e) for e in error.errors())) from None
+
+
+def describe(error: Mapping[str, Any]) -> str:
+    """Format an option's validation error."""
+    option = "--" + str(error["loc"][0]) if error["loc"] else "--window"
+    return f"{option}: {str(error['msg']).removeprefix('Value error, ')}"

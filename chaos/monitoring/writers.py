@@ -1,0 +1,102 @@
+"""What the command does about the services that canaries write to: it asks first, tries them, and cleans up."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from blackstart.client import BadClient
+from blackstart.errors import InputError, PlatformError
+from canaries.services.ledger import DIRECTORY, Ledger
+from canaries.services.orders import ClientOrders, JourneyOrders, Page, Service, ServiceOrders
+from canaries.services.probing import Failure
+from canaries.services.store import Store
+from canaries.services.writer import store_of
+from reports.phrases import counted
+
+PATIENCE_S: Final = 30.0
+
+
+class Writers:
+    """Their ledgers lie below ``out``. ``say`` prints a line for the user."""
+
+    def __init__(self, services: Sequence[Service], out: Path, say: Callable[[str], object]) -> None:
+        self._ledgers = out.absolute() / DIRECTORY
+        self._writing = [service for service in services if not isinstance(service, Page)]
+        self._say = say
+        self.orders = ServiceOrders(tuple(services), str(self._ledgers)) if services else None
+
+    def require_consent(self, *, allowed: bool) -> None:
+        """Raise :class:`InputError` if canaries would write without being allowed to."""
+        if self._writing and not allowed:
+            places = "".join(f"\n  {orders.name}: {orders.what}" for orders in self._writing)
+            raise InputError(f"these canaries would write:{places}", hint="If they may, add --allow-writes.")
+
+    def prepare(self) -> None:
+        """Say where canaries will write, and try each service once in its life. Later, a failure is an outage."""
+        for orders in self._writing:
+            self._say(f"endpoint {orders.name} gets {orders.what}")
+            with self._opened(orders) as (store, ledger):
+                if ledger.facts.is_proved:
+                    continue
+                try:
+                    store.prove()
+                except Failure as failure:
+                    raise InputError(f"endpoint {orders.name} cannot be watched: {failure}") from None
+                ledger.facts.is_proved = True
+                ledger.save_facts()
+
+    def say_what_stays(self) -> None:
+        for orders in self._journeys():
+            with suppress(InputError), self._opened(orders) as (store, ledger):
+                if store.deletes and ledger.writes():
+                    stay = counted(len(ledger.writes()), "write stays", "writes stay")
+                    self._say(f"{stay} at {orders.name}, to be read after the next start; --delete-writes deletes them")
+
+    def delete_all(self) -> None:
+        """Delete what the ledgers of journeys have, if a read still shows it. Raises :class:`PlatformError`."""
+        if not self._journeys():
+            raise InputError("--delete-writes is for journeys", hint="Give the same --watch or --endpoint, and --out.")
+        for orders in self._journeys():
+            with self._opened(orders) as (store, ledger):
+                if not store.deletes:
+                    self._say(f"nothing is deleted at {orders.name}: its journey has no 'delete'")
+                    continue
+                try:
+                    deleted = _delete(store, ledger)
+                except Failure as failure:
+                    left = counted(len(ledger.writes()), "write is", "writes are")
+                    raise PlatformError(f"{left} left at {orders.name}: {failure}", hint="Try again.") from None
+                self._say(f"{counted(deleted, 'write was', 'writes were')} deleted at {orders.name}")
+
+    def _journeys(self) -> list[JourneyOrders]:
+        return [orders for orders in self._writing if isinstance(orders, JourneyOrders)]
+
+    @contextmanager
+    def _opened(self, orders: JourneyOrders | ClientOrders) -> Iterator[tuple[Store, Ledger]]:
+        try:
+            with store_of(orders, self._ledgers, PATIENCE_S) as opened:
+                yield opened
+        except BlockingIOError:
+            hint = "End them first, or use another --out."
+            raise InputError(f"other canaries are writing to endpoint {orders.name}", hint=hint) from None
+        except (BadClient, ImportError, SyntaxError, FileNotFoundError) as error:
+            raise InputError(f"endpoint {orders.name}: {error}") from None
+        except (OSError, sqlite3.Error) as error:
+            hint = "Choose another place with --out, or move a damaged file away; its writes are then not deleted."
+            raise InputError(f"{self._ledgers / orders.ledger} cannot be used: {error}", hint=hint) from None
+
+
+def _delete(store: Store, ledger: Ledger) -> int:
+    deleted = 0
+    for write in ledger.writes():
+        write.ages_s = []  # first, or a deletion that is cut short would look like a loss
+        ledger.save(write)
+        if store.can_find(write) and store.holds(write):
+            store.delete(write)
+            deleted += 1
+        ledger.remove(write)
+    return deleted

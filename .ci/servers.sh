@@ -5,6 +5,6 @@ set -euo pipefail
 [ -x /usr/sbin/policy-rc.d ] && ((EUID == 0)) || { echo "not installed here: see Tests in docs/developing.md"; exit 0; }
 apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-  prometheus prometheus-alertmanager etcd-server redis-server openssh-server libfaketime \
+  prometheus prometheus-alertmanager prometheus-blackbox-exporter etcd-server redis-server openssh-server libfaketime \
   postgresql mariadb-server-core mariadb-client-core rabbitmq-server haproxy memcached nginx-light
 command -v docker-compose >/dev/null || apt-get install -y -qq --no-install-recommends docker-compose

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from reports.alerts.selector import is_of_canaries
 from reports.metrics import percentile
 from reports.pressure import HostPressure, Period
 from reports.rundir import (
@@ -117,15 +118,17 @@ def grade(
     results: list[Expectation] = []
     for promise in promised.get("alarms") or []:
         name = str(promise["name"])
+        if not is_of_canaries(name):
+            continue
         own = [alarm for alarm in alarms if alarm.name == name]
         blind = _blind(name, probes, alarms, events)
-        results.append(_fired(name, promise.get("within"), own, min(injected, default=None), ended, blind))
+        results.append(fired(name, promise.get("within"), own, min(injected, default=None), ended, blind))
         if promise.get("clears_within") is not None:
-            results.append(_cleared(name, promise["clears_within"], own, heal, ended, blind))
-    for name in map(str, promised.get("quiet") or []):
+            results.append(cleared(name, promise["clears_within"], own, heal, ended, blind))
+    for name in filter(is_of_canaries, map(str, promised.get("quiet") or [])):
         own = [alarm for alarm in alarms if alarm.name == name]
-        quiet = _quiet(name, own, _blind(name, probes, alarms, events))
-        results.append(pressure.qualify(quiet, [*_bad_windows(name, events)], excusable=True) if pressure else quiet)
+        result = quiet(name, own, _blind(name, probes, alarms, events))
+        results.append(pressure.qualify(result, [*_bad_windows(name, events)], excusable=True) if pressure else result)
     return results
 
 
@@ -168,7 +171,12 @@ def _bad_windows(name: str, events: Sequence[Event]) -> Iterator[Period]:
             yield end_s - begin["window_s"], end_s
 
 
-def _fired(
+def alarm_named_in(promise: Expectation) -> str:
+    """The alarm of an expectation that is called ``alarm NAME fires``, ``clears`` or ``stays quiet``."""
+    return promise.name.removeprefix("alarm ").removesuffix(" quiet").rpartition(" ")[0]
+
+
+def fired(
     name: str, within: float | None, own: Sequence[AlarmRecord], injected: float | None, ended: str, blind: str
 ) -> Expectation:
     limit = 60.0 if within is None else float(within)
@@ -185,7 +193,7 @@ def _fired(
     return graded(measured="never", result="failed", why="it never fired")
 
 
-def _cleared(
+def cleared(
     name: str, within: float, own: Sequence[AlarmRecord], heal: float | None, ended: str, blind: str
 ) -> Expectation:
     graded = partial(Expectation, name=f"alarm {name} clears", expected=f"within {within:g} s of the last revert")
@@ -194,10 +202,10 @@ def _cleared(
         return graded(measured="never fired", result="unknown" if blind else "skipped", why=why)
     if heal is None:
         return graded(measured="", result="unknown", why="a fault was not reverted, or there was none")
-    if (cleared := own[-1].cleared_s) is None:
-        why = blind or "it was still firing when the canaries ended"
+    if (cleared_s := own[-1].cleared_s) is None:
+        why = blind or "it was still firing at the end of the run"
         return graded(measured="never", result="failed" if ended == "completed" and not blind else "unknown", why=why)
-    return _in_time(graded, "cleared", max(0.0, cleared - heal), within)
+    return _in_time(graded, "cleared", max(0.0, cleared_s - heal), within)
 
 
 def _in_time(graded: partial[Expectation], verb: str, after_s: float, limit_s: float) -> Expectation:
@@ -205,7 +213,7 @@ def _in_time(graded: partial[Expectation], verb: str, after_s: float, limit_s: f
     return graded(measured=f"after {after_s:.1f} s", result="failed" if why else "ok", why=why)
 
 
-def _quiet(name: str, own: Sequence[AlarmRecord], blind: str) -> Expectation:
+def quiet(name: str, own: Sequence[AlarmRecord], blind: str) -> Expectation:
     graded = partial(Expectation, name=f"alarm {name} stays quiet", expected="never fires")
     if own:
         times = ", ".join(f"{alarm.fired_s:.1f} s" for alarm in own)

@@ -17,6 +17,9 @@ import msgspec
 
 from blackstart.claims import Claim, excused_by
 from reports import canaries, expectations, metrics, wording
+from reports.alerts import expectations as alert_expectations
+from reports.alerts.grading import review
+from reports.alerts.timeline import watched_in
 from reports.checkers.evidence import History
 from reports.checkers.journey import NAME as JOURNEY
 from reports.checkers.registry import run_checks
@@ -144,6 +147,8 @@ def judge(
     measured = expectations.Measurements(checks, faults, recovery, load, events, pressure, ended, gaps)
     expect = expectations.grade(plan, measured)
     expect += canaries.grade(plan.expect, alarms, faults, evidence.probes, ended, events, pressure)
+    watched = watched_in(events)
+    expect += alert_expectations.grade(plan.expect, watched, faults, ended)
     expect += evidence.system.expectations(plan, ended)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
@@ -167,14 +172,20 @@ def judge(
         canaries=canaries.summarise(evidence.probes),
         alarms=alarms,
         damage=_ledger(evidence.run),
+        alerts=None if watched is None else review(watched, faults, evidence.load, evidence.start_ns),
     )
-    verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, reason)), accepted)
+    verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, draft, reason)), accepted)
+    return msgspec.structs.replace(verdict, why=_explanation(verdict, busy))
+
+
+def _explanation(verdict: Verdict, busy: str) -> list[str]:
+    """The verdict's own reasons, followed by the details. ``busy`` describes pressure on the host, if any."""
     why = [*verdict.why, *wording.details(verdict)]
     why += [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
-    why += [f"{check.name}: {check.why}" for check in checks if check.models and check.result == "ok"]
+    why += [f"{check.name}: {check.why}" for check in verdict.checks if check.models and check.result == "ok"]
     if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
-    return msgspec.structs.replace(verdict, why=why)
+    return why
 
 
 def _required(evidence: Evidence) -> list[str]:
@@ -186,10 +197,12 @@ def _required(evidence: Evidence) -> list[str]:
     return [*plan.checks, JOURNEY]
 
 
-def _gaps(evidence: Evidence, reason: str) -> Iterator[Claim]:
+def _gaps(evidence: Evidence, draft: Verdict, reason: str) -> Iterator[Claim]:
     """The untested claims about the run as a whole."""
     if any(event.get("event") == "run" and event.get("unsteady") for event in evidence.events):
         yield Claim("steady-state", "untested", reason)
+    if draft.alerts is not None and draft.alerts.unread:
+        yield Claim("alerts", "untested", f"the alerts were not watched throughout: {draft.alerts.unread[0]}")
     # A line of the timeline that is lost may be the one that says what failed.
     for problem in evidence.event_problems:
         if problem.startswith(evidence.run.events.name):

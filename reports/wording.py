@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from reports.alerts.grading import names_of
+from reports.canaries import alarm_named_in
 from reports.checkers.journey import NAME as JOURNEY
 from reports.checkers.journey import fates_in_words
 from reports.checkers.registry import checks
@@ -218,7 +220,7 @@ def _failed_check(check: CheckResult) -> str:
 
 def _alarm(promise: Expectation) -> str:
     """Describe a failed expectation named ``alarm NAME fires``, ``clears`` or ``stays quiet``."""
-    name = promise.name.split(" ")[1]
+    name = alarm_named_in(promise)
     wanted = ", but was expected to stay quiet" if promise.name.endswith("quiet") else ""
     return f"{name} {promise.why.removeprefix('it ')}{wanted}"
 
@@ -346,6 +348,16 @@ def alarms(verdict: Verdict) -> list[str]:
     return sentences
 
 
+def alerts(verdict: Verdict) -> list[str]:
+    """A sentence on the user's own alerts in each fault, and one on those that fired without any."""
+    if verdict.alerts is None:
+        return []
+    sentences = [f"Alerts in {grade.fault}: {grade.text}." for grade in verdict.alerts.faults]
+    if verdict.alerts.before:
+        sentences.append(f"Firing before the first fault: {names_of(verdict.alerts.before)}.")
+    return sentences
+
+
 def details(verdict: Verdict) -> list[str]:
     """The sentences that follow a verdict's headline: time without writes, redundancy and availability."""
     sentences = chains(verdict)
@@ -374,6 +386,7 @@ def details(verdict: Verdict) -> list[str]:
             f"{changed} no fault that explains it." if needless == 1 else f"{changed} no fault to explain them."
         )
     sentences += alarms(verdict)
+    sentences += alerts(verdict)
     if verdict.canaries is not None and verdict.canaries.wrong:
         wrong = counted(verdict.canaries.wrong, "answer to a canary was", "answers to canaries were")
         sentences.append(f"{wrong} wrong.")

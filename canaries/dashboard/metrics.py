@@ -35,7 +35,7 @@ class FollowedMetrics:
         now_s = boot_s()
         if not self._since_s <= probe.boot <= now_s + AHEAD_S:
             return
-        self.meter.steps = state.steps
+        self.meter.steps = state.services.steps
         self.meter.take(probe)
         self._follow(state, now_s)
         if self._windows is not None:

@@ -122,6 +122,18 @@ class ShownDeployment:
     restarting: tuple[str, ...] = ()
 
 
+@dataclass(slots=True)
+class WatchedServices:
+    """What is known of the endpoints other than DynamoDB's."""
+
+    steps: dict[str, dict[str, str]] = field(default_factory=dict)
+    """The kinds of probe of each, with the user's words for them."""
+    condition_alarms: dict[str, str | None] = field(default_factory=dict)
+    """Those for lost data and the like, each with its endpoint."""
+    certificates: dict[str, float] = field(default_factory=dict)
+    """When each expires, in Unix seconds."""
+
+
 class PageState:
     """The dashboard's state, accumulated from a run's events, probes and load. ``t`` is seconds since it began."""
 
@@ -149,12 +161,7 @@ class PageState:
         self.own_alarms: dict[str, str | None] = {}
         """Zone of each custom alarm; empty if the default alarms are used."""
         self.refusal_alarms: dict[str, str | None] = {}
-        self.condition_alarms: dict[str, str | None] = {}
-        """Those for lost data and the like, each with its endpoint."""
-        self.steps: dict[str, dict[str, str]] = {}
-        """For each service other than DynamoDB: its kinds of probe, with the user's words for them."""
-        self.certificates: dict[str, float] = {}
-        """When each endpoint's expires, in Unix seconds."""
+        self.services = WatchedServices()
         self.limits_ms: list[float] = []
         self.watchdog_alarms: list[str] = []
         self.warnings: list[str] = []
@@ -231,12 +238,12 @@ class PageState:
         else:
             error = (t, (probe.error or probe.outcome)[:80])
             self.errors[az] = max(error, self.errors.get(az, error))
-        if len(self.steps.get(az, ())) > 1:
+        if len(self.services.steps.get(az, ())) > 1:
             step = second.steps.setdefault((az, probe.op), Timed())
             step.sent += 1
             step.times_ms += [probe.ms] if right else []
         if isinstance(probe.certificate_expires, float | int):
-            self.certificates[az] = probe.certificate_expires
+            self.services.certificates[az] = probe.certificate_expires
         if right or probe.status:
             self.answered_s[az] = max(t, self.answered_s.get(az, t))
         if az not in self.urls:
@@ -416,8 +423,8 @@ class PageState:
             self.windows_boot_s, self.grace_s = (sane(event.get(name, 0.0)) for name in ("begin_boot", "grace_s"))
             self.own_alarms = {str(alarm["name"]): alarm.get("az") for alarm in event.get("alarms", ())}
             self.refusal_alarms = dict(event.get("refusal_alarms", {}))
-            self.condition_alarms = dict(event.get("condition_alarms", {}))
-            self.steps = {str(name): dict(steps) for name, steps in dict(event.get("steps", {})).items()}
+            self.services.condition_alarms = dict(event.get("condition_alarms", {}))
+            self.services.steps = {str(name): dict(steps) for name, steps in dict(event.get("steps", {})).items()}
             self.limits_ms = [float(limit) for limit in event.get("limits_ms", ())]
             self.watchdog_alarms, self.warnings, self.never_firing, self.read_only = (
                 [str(text) for text in event.get(name, ())]
@@ -455,7 +462,7 @@ class PageState:
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
         """Map every alarm's name to the zone that it watches; ``each`` is the word for a zone in alarm names."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
-        besides = self.refusal_alarms | self.condition_alarms | dict.fromkeys(self.watchdog_alarms)
+        besides = self.refusal_alarms | self.services.condition_alarms | dict.fromkeys(self.watchdog_alarms)
         return names | besides | {name: alarm.az for name, alarm in self.alarms.items()}
 
     def leads(self) -> dict[str, int]:

@@ -79,7 +79,7 @@ def most_troubled(state: PageState, zones: Sequence[str], lately: Lately) -> lis
 
 def steps(state: PageState, name: str, lately: Lately) -> list[dict[str, str]]:
     """A row for each step of a journey or a client."""
-    labels = state.steps.get(name, {})
+    labels = state.services.steps.get(name, {})
     rows = []
     for op, label in labels.items() if len(labels) > 1 else ():
         counts = [second.steps[name, op] for second in lately.seconds if (name, op) in second.steps]
@@ -92,9 +92,9 @@ def steps(state: PageState, name: str, lately: Lately) -> list[dict[str, str]]:
 
 def certificate(state: PageState, name: str, now_s: float) -> str:
     """How long an endpoint's certificate is still valid; empty without one."""
-    if name not in state.certificates or state.zero_wall is None:
+    if name not in state.services.certificates or state.zero_wall is None:
         return ""
-    return ago(max(0.0, state.certificates[name] - state.zero_wall - now_s))
+    return ago(max(0.0, state.services.certificates[name] - state.zero_wall - now_s))
 
 
 def about(state: PageState, name: str) -> list[str]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 from blackstart.errors import Interrupted
 from blackstart.excuses import Excuse, Excused
+from chaos.audit.alerting import add_grade
 from chaos.audit.analysis import Analysis, Suspect
 from chaos.audit.data import stores
 from chaos.audit.data.store_discovery import connect
@@ -35,6 +36,9 @@ OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
 class Auditor:
     """Adds what experiments show to ``result``. ``found`` is told of each new finding at once."""
 
+    requires_alerts = False
+    """Whether harm that no alert notices is a finding."""
+
     def __init__(
         self, runner: Runner, result: Audit, recovery_s: float, found: Callable[[Finding], None], turns: Turns
     ) -> None:
@@ -58,6 +62,9 @@ class Auditor:
 
     def examine(self, experiment: Experiment) -> None:
         """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
+        if experiment.alerts:
+            self._examine_alerts(experiment)
+            return
         began = time.monotonic()
         self._alone = False
         plays = self._play(experiment, self._first_wait_s(experiment))
@@ -79,6 +86,18 @@ class Auditor:
             self._explain_loss(experiment)
         outcome.seconds = round(time.monotonic() - began, 1)
         for finding in new:
+            self._found(finding)
+
+    def _examine_alerts(self, experiment: Experiment) -> None:
+        """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
+        self._damaged |= not self._runner.is_fresh
+        self.repair()
+        with self._turns.take():
+            seen = self._runner.play(experiment, AFTER_S)
+        self._damaged = True
+        with self._turns.result:
+            finding = add_grade(self._result, experiment, seen, is_required=self.requires_alerts)
+        if finding is not None:
             self._found(finding)
 
     def repair(self, experiment: Experiment | None = None) -> None:

@@ -10,6 +10,7 @@ from itertools import chain
 
 from blackstart.errors import Deviation
 from chaos.audit import gaps, sockets
+from chaos.audit.alerting import find_monitoring
 from chaos.audit.copy.sandbox import each_container
 from chaos.audit.data import stores
 from chaos.audit.data.store_discovery import StoreDiscovery, message_of, usage_of, with_purpose
@@ -75,6 +76,7 @@ class Discovery:
             startup.run()
         self._learn_from_baseline()
         self._look_at_data(changed_data(self._sandbox, loaded_wall_s))
+        self._look_at_monitoring()
 
     # Services.
 
@@ -111,7 +113,8 @@ class Discovery:
 
     def _find_load(self) -> None:
         layout = self._runner.layout
-        finder = RouteFinder(self._sandbox, layout.services, layout.traffic)
+        for_users = {name: service for name, service in layout.services.items() if name not in self._sandbox.servers}
+        finder = RouteFinder(self._sandbox, for_users, layout.traffic)
         finder.find()
         self.gaps += finder.gaps
         traffic = finder.traffic
@@ -249,6 +252,17 @@ class Discovery:
             if not (service.port or service.has_health_check or has_image or name in workers):
                 self.gaps.append(gaps.of_health(name))
         self.gaps += gaps.of_load(layout, declared_links(self._sandbox.project))
+
+    def _look_at_monitoring(self) -> None:
+        # No load reaches these servers, and no journey could judge their data.
+        for number, gap in enumerate(self.gaps):
+            if not self._sandbox.servers.keys().isdisjoint(gap.what.split(":")[1:]):
+                self.gaps[number] = gap._replace(is_optional=True)
+        found = find_monitoring(self._sandbox, self._runner.layout)
+        if isinstance(found, Gap):
+            self.gaps.append(found)
+        else:
+            self._runner.layout.monitoring = found
 
 
 def _why_unwell(baseline: Observation) -> str:

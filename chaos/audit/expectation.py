@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import os
 
+from chaos.audit.copy.paging import PROMETHEUS, server_in
 from chaos.audit.copy.project import Project, replicas
 from chaos.audit.data import stores
-from chaos.audit.model import Layout, Link, Service, Store, Traffic, Volume
+from chaos.audit.model import Layout, Link, Monitoring, Service, Store, Traffic, Volume, role_of
 from loadgen.clients import SHIPPED
+
+USUAL_NOTICE_S = 50.0
+"""With scrapes and evaluations every 15 s."""
 
 
 def expected(project: Project, traffic: Traffic) -> Layout:
@@ -20,7 +24,14 @@ def expected(project: Project, traffic: Traffic) -> Layout:
         volumes = () if store else _volumes(project, name)
         services[name] = Service(replicas(written), store=store, volumes=volumes)
     links = {link: 1.0 for link in declared_links(project) if set(link) <= services.keys()}
-    return Layout(services, traffic, links, write_links=set(links) if traffic.journeys else set())
+    write_links = set(links) if traffic.journeys else set()
+    return Layout(services, traffic, links, write_links=write_links, monitoring=_monitoring(project))
+
+
+def _monitoring(project: Project) -> Monitoring | None:
+    kinds = {name: server_in(name, service) for name, service in project.services.items()}
+    servers = {kind: {"node": role_of(name)} for name, kind in kinds.items() if kind}
+    return Monitoring(servers, USUAL_NOTICE_S) if PROMETHEUS in servers else None
 
 
 def declared_links(project: Project) -> list[Link]:

@@ -119,6 +119,15 @@ class Traffic:
         return replace(self, ports={**self.ports, port: (service, inside)}), port
 
 
+@dataclass(frozen=True)
+class Monitoring:
+    """The project's Prometheus and Alertmanager, as a target file names them."""
+
+    servers: Mapping[str, Mapping[str, str]]
+    notice_s: float
+    """How long a fault must last for any rule to see it: two scrapes, for a rate, and an evaluation."""
+
+
 @dataclass
 class Layout:
     services: dict[str, Service]
@@ -147,6 +156,8 @@ class Layout:
     """The services without a port that keep asking a store for something, each with that store."""
     undeclared: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By service, the data that lies outside the declared volumes: a store's directory, or SQLite files."""
+    monitoring: Monitoring | None = None
+    """None without alerting rules, or without a load to measure harm."""
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""

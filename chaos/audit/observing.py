@@ -36,6 +36,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     if trouble := _why_it_proves_nothing(game, verdict, evidence):
         seen.trouble = redact(trouble)
         return seen
+    seen.alerts = verdict.alerts
     events = evidence.events
     _add_times_of_faults(seen, events)
     seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))

@@ -47,6 +47,8 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
         for name in set(disk.sharers) - {experiment.service}:
             nodes[role_of(name)]["data"] = NO_DATA
     document: Document = {"nodes": nodes}
+    if experiment.alerts and layout.monitoring is not None:
+        document |= {kind: dict(server) for kind, server in layout.monitoring.servers.items()}
     traffic = layout.traffic
     if traffic:
         source = {
@@ -100,6 +102,8 @@ def playbook(
 ) -> Document:
     targets, method = _method(experiment, layout, timeout_s)
     load, before_s = _load(experiment, layout)
+    if notice_s := _notice_s(experiment, layout):
+        before_s = notice_s  # a new Prometheus needs as long for its first values
     containers = sum(service.replicas for service in layout.services.values())
     document: Document = {"title": experiment.title[:120]}
     if load:
@@ -109,7 +113,7 @@ def playbook(
         "targets": targets,
         "safety": {
             "budget": {"az": containers},  # each counts as a zone, and all may be down
-            "max-duration": 600 + timeout_s + experiment.longer_s + recovery_s,
+            "max-duration": 600 + timeout_s + experiment.longer_s + recovery_s + 2 * notice_s,
         },
         "method": method,
         "report": {"before": before_s, "after": after_s},
@@ -123,7 +127,11 @@ def duration_s(experiment: Experiment, layout: Layout, timeout_s: float) -> floa
     _, method = _method(experiment, layout, timeout_s)
     _, before_s = _load(experiment, layout)
     longest_s: float = max(action.get("at", 0) + action["for"] for action in method)
-    return before_s + longest_s + AFTER_S + OVERHEAD_S
+    return max(before_s, _notice_s(experiment, layout)) + longest_s + AFTER_S + OVERHEAD_S
+
+
+def _notice_s(experiment: Experiment, layout: Layout) -> float:
+    return layout.monitoring.notice_s if experiment.alerts and layout.monitoring else 0.0
 
 
 def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
@@ -232,6 +240,8 @@ def _on_link(experiment: Experiment) -> Document:
 
 def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float:
     """How long the fault lasts."""
+    if experiment.alerts:
+        return _notice_s(experiment, layout)
     routes = layout.usual_s or [""]
     if any(can_hang(experiment, layout, route) for route in routes):
         length_s = timeout_s + 2 + experiment.longer_s  # long enough for a request to run into the time limit
@@ -258,6 +268,8 @@ def file_names(experiment: Experiment, layout: Layout) -> tuple[str, str]:
         parts = [experiment.service, experiment.volume]
     if experiment.writes and not experiment.uses_client(layout):
         parts.append("journeys")
+    if experiment.alerts:
+        parts.append("alerts")
     return _file_name(experiment.name), _file_name(":".join(filter(None, [*parts, "targets"])))
 
 

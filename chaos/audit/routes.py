@@ -12,6 +12,7 @@ from chaos.audit.model import Link
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, whole_percent
 from reports.rundir import CheckResult
+from reports.rundir.verdict import AlertReview
 
 TAIL_S = 3.0
 STUCK_S = 1.0
@@ -73,6 +74,7 @@ class Observation:
     """How many processors the copy and its load have kept busy on average; with several copies, all of them."""
     crowded: bool = False
     """Whether the machine's processors were all in use for a while, by whatever."""
+    alerts: AlertReview | None = None
 
     @property
     def waited_s(self) -> float:

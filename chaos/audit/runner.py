@@ -93,7 +93,8 @@ class Runner:
         self.layout = Layout({}, Traffic())
         """From discovery, on this copy or another."""
         self._waves: list[list[str]] = []
-        self._is_fresh = False
+        self.is_fresh = False
+        """Whether the copy was restarted, and nothing has been played on it since."""
         self._log_files: LogFiles | None = None
 
     def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
@@ -108,7 +109,7 @@ class Runner:
         """Like :meth:`start`, and wait until the copy works as the layout has it."""
         self.start(commands)
         await_load(self.sandbox, self.layout.traffic)
-        self._is_fresh = True
+        self.is_fresh = True
         self._idle_workers(PATIENCE_S)
 
     def _idle_workers(self, patience_s: float) -> set[Link]:
@@ -167,7 +168,7 @@ class Runner:
         if why := why_locked():
             raise Interrupted(why)
         self.sandbox.sleep(0)
-        is_first, self._is_fresh = self._is_fresh, False
+        is_first, self.is_fresh = self.is_fresh, False
         # Or this fault would be blamed for what an earlier one has done.
         if not experiment.uses_client(self.layout) and (idle := self._idle_workers(WORKERS_S)):
             worker, queue = min(idle)

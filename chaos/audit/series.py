@@ -8,7 +8,7 @@ from itertools import permutations
 from typing import NamedTuple
 
 from blackstart.errors import InputError
-from chaos.audit.model import Layout, Service, Store, Traffic, Volume
+from chaos.audit.model import Layout, Service, Store, Traffic, Volume, role_of
 
 TITLES = {
     "baseline": "no fault",
@@ -26,7 +26,7 @@ TITLES = {
 }
 ORDER = (
     "recreate", "lost writes", "crash", "pause", "restart-all", "power-off", "response-lost", "disk-full", "cut",
-    "restart", "reset", "pause of a caller", "slow",
+    "restart", "reset", "pause of a caller", "slow", "alerts",
 )  # fmt: skip
 OF_THE_DISK = ("power-off", "disk-full")
 SILENT = ("pause", "cut")
@@ -46,6 +46,8 @@ class Experiment(NamedTuple):
     """The path of the disk that it strikes, unless that is the service's first."""
     restarts: bool = False
     """Whether the service is restarted after the fault, which shows files that were left half written."""
+    alerts: bool = False
+    """Whether it lasts until the project's own alerts can have seen it, and only grades these."""
 
     @property
     def name(self) -> str:
@@ -55,6 +57,8 @@ class Experiment(NamedTuple):
     def _suffix(self) -> str:
         if self.restarts:
             return "and-restart"
+        if self.alerts:
+            return "alerts"
         return "writes" if self.writes else ""
 
     @property
@@ -88,7 +92,7 @@ RECREATE = Experiment("recreate")
 
 def series(layout: Layout) -> list[Experiment]:
     """All experiments for a project, those first that most often find something that matters."""
-    experiments = [RECREATE, *_on_disks(layout), *_on_links(layout)]
+    experiments = [RECREATE, *_on_disks(layout), *_on_links(layout), *_on_alerts(layout)]
     for name in layout.services:
         experiments += [Experiment(fault, name) for fault in ("crash", "pause", "restart")]
     if len(layout.services) > 1:
@@ -104,6 +108,17 @@ def _on_links(layout: Layout) -> Iterator[Experiment]:
             yield Experiment("reset", name, caller)
         if (caller, name) in layout.write_links:
             yield Experiment("response-lost", name, caller)
+
+
+def _on_alerts(layout: Layout) -> Iterator[Experiment]:
+    """A service that is dead, and one that hangs, for each that the load reaches."""
+    if layout.monitoring is None:
+        return
+    reached = layout.traffic.services() | {link[1] for link in layout.links if layout.is_loaded(link)}
+    watching = {server["node"] for server in layout.monitoring.servers.values()}
+    for name in layout.services:
+        if name in reached and role_of(name) not in watching:
+            yield from (Experiment(fault, name, alerts=True) for fault in ("crash", "pause"))
 
 
 def _on_disks(layout: Layout) -> Iterator[Experiment]:
@@ -132,7 +147,9 @@ def _rank(experiment: Experiment, layout: Layout) -> tuple[int, bool]:
     is_called = any(name == experiment.service for _, name in layout.links)
     store = layout.store_of(experiment.service)
     kind = experiment.fault
-    if kind == "power-off" and experiment.writes and not (store and store.cache):
+    if experiment.alerts:
+        kind = "alerts"
+    elif kind == "power-off" and experiment.writes and not (store and store.cache):
         kind = "lost writes"
     elif kind == "pause" and not is_called:
         kind = "pause of a caller"
@@ -166,6 +183,7 @@ def refuse_inconceivable(services: Sequence[str], only: Sequence[str]) -> None:
     experiments = series(Layout(dict.fromkeys(services, any_store), Traffic(), all_links, write_links=set(all_links)))
     experiments += [Experiment(fault, name) for name in services for fault in OF_THE_DISK]
     experiments += [Experiment("disk-full", name, restarts=True) for name in services]
+    experiments += [Experiment(fault, name, alerts=True) for name in services for fault in ("crash", "pause")]
     refuse_unmatched(experiments, [pattern for pattern in only if "/" not in pattern])  # an image can declare volumes
 
 

@@ -92,6 +92,10 @@ class ScreenState:
             fired = event["state"] == "fired"
             self.alarms = [name for name in self.alarms if name != event["name"]] + ([str(event["name"])] * fired)
             return f"alarm {event['name']} {event['state']}"
+        if kind == "alert":
+            muted = event["alertmanager"] not in ("", "active")
+            labels = ", ".join(f"{label}={value}" for label, value in event["labels"].items())
+            return f"alert {event['name']} ({labels}) is {event['alertmanager'] if muted else event['state']}"
         return str(event["text"]) if kind in ("note", "deployment") else None
 
 

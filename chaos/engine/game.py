@@ -23,7 +23,6 @@ from chaos.engine.steady import Monitor
 from chaos.engine.stop import Stopped, StopRequest, aborts, thread_crashes
 from chaos.engine.system import (
     Ask,
-    Canaries,
     InstrumentedSystem,
     OnHost,
     Parts,
@@ -34,6 +33,8 @@ from chaos.engine.system import (
 )
 from chaos.nemesis.lockout import LockedOut, why_locked
 from chaos.planning.prepare import Prepared
+from chaos.playbook.model import AlarmPromise
+from reports.alerts.selector import is_of_canaries
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
 from reports.rundir.history import file_sizes
@@ -43,6 +44,7 @@ SWEEP_S = 60.0
 LAST_TRY_S = 5.0
 FIRST_SUCCESS_S = 10.0
 CLEAR_LOOK_S = 0.25
+ALERT_SLACK_S = 1.0
 LISTENER_ERRORS_MAX = 10
 
 Listener = Callable[[dict[str, Any]], None]
@@ -220,6 +222,7 @@ class GameDay:
             explain=self.explains,
         )  # fmt: skip
         method.pause = MethodPause(self.run.path, self.clock, self.emit)
+        method.is_firing = parts.is_firing
         method.preflight()
         self.monitor = Monitor(self.playbook, parts, self.clock, self.emit, self.stop)
         self.monitor.fault_in = lambda: bool(method.active)
@@ -234,6 +237,8 @@ class GameDay:
         self.parts.load.start()
         if self.parts.canaries is not None:
             self.parts.canaries.start()
+        if self.parts.alerts is not None:
+            self.parts.alerts.start()
         self._look_away = self.system.scheduler.keep_looking(self._look)
         self.clock.sleep(self.plan.before_s)
         if problems := self.monitor.edge("before", self.plan.before_s):
@@ -270,15 +275,21 @@ class GameDay:
                 break
             self.clock.sleep(CLEAR_LOOK_S)
         self.monitor.edge("after", self.plan.after_s)
-        if self.parts.canaries is not None:
-            self._await_clear(self.parts.canaries, healed_s)
-
-    def _await_clear(self, canaries: Canaries, healed_s: float) -> None:
-        """Wait until each expected alarm has cleared or missed its deadline."""
         for promise in self.playbook.expect.alarms:
-            limit = healed_s + (promise.clears_within or 0.0) + self.playbook.canaries.window
-            while promise.name in canaries.firing() and self.clock.now() < limit:
+            self._await_alarm(promise, self.parts, healed_s)
+
+    def _await_alarm(self, promise: AlarmPromise, parts: Parts, healed_s: float) -> None:
+        """Wait until an expected alarm has fired and cleared, or has missed its deadlines."""
+        assert self.method is not None
+        name, slack_s = promise.name, self.playbook.canaries.window
+        if parts.alerts is not None and not is_of_canaries(name):
+            # A rule over a range of time may fire after its cause has gone.
+            limit_s = (self.method.first_injection_s or 0.0) + promise.within + ALERT_SLACK_S
+            while not parts.alerts.has_fired(name) and self.clock.now() < limit_s:
                 self.clock.sleep(CLEAR_LOOK_S)
+        limit_s = healed_s + (promise.clears_within or 0.0) + slack_s
+        while parts.is_firing(name) and self.clock.now() < limit_s:
+            self.clock.sleep(CLEAR_LOOK_S)
 
     def _roll_back(self) -> None:
         if self.parts is not None and self.parts.gone():
@@ -291,6 +302,8 @@ class GameDay:
         self._look_away()
         if self.parts is None:
             return
+        if self.parts.alerts is not None:
+            self.parts.alerts.stop()  # first: without the load, rules on its traffic would fire
         clients = [self.parts.canaries, self.parts.load]
         for problem in [problem for one in clients if one is not None for problem in one.stop()]:
             self.emit("note", text=problem)

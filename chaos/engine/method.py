@@ -8,7 +8,7 @@ not, because booting a zone takes seconds and must not delay the next action.
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 from typing import Any, NamedTuple
 
@@ -26,11 +26,13 @@ from chaos.engine.view import View
 from chaos.faults.registry import faults
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
+from chaos.playbook.actions import held_until
 from chaos.playbook.model import Playbook
 from reports.phrases import named
 from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
+ALARM_POLL_S = 0.25
 ATTEMPTS_MAX = 4
 
 
@@ -80,6 +82,8 @@ class Method:
         """Numbers of the actions that are over."""
         self.pause = MethodPause(None, clock, emit)
         self.procedures = targets.procedures
+        self.is_firing: Callable[[str], bool | None] = lambda name: None
+        self.first_injection_s: float | None = None
         self._turn = threading.Lock()
         self._unconfirmed: set[int] = set()
 
@@ -162,8 +166,19 @@ class Method:
         end = self.clock.now() + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
         self.verify(standing)
         if not standing.fault.damage:  # damage is instantaneous, and the database must repair it
-            yield end
+            yield from self._hold(action, end)
         self._heal(action.number)
+
+    def _hold(self, action: Planned, end_s: float) -> Work:
+        """Keep a fault until ``end_s``, or until the alarm fires that it waits for."""
+        alarm = held_until(self.playbook.method[action.number])
+        if not alarm:
+            yield end_s
+            return
+        while not self.is_firing(alarm) and self.clock.now() < end_s:
+            yield min(end_s, self.clock.now() + ALARM_POLL_S)
+        outcome = "has fired" if self.is_firing(alarm) else "has not fired in time"
+        self.emit("note", text=f"'{action.name}' ends: {alarm} {outcome}")
 
     def _under_fault(self) -> set[str]:
         struck = {name for standing in list(self.active.values()) for name in standing.action.targets}
@@ -197,6 +212,8 @@ class Method:
             if fault.damage:
                 self.ledger.planned(action.name, action.kind, fault.damage)
             self._event(action, "injecting")
+            if self.first_injection_s is None:
+                self.first_injection_s = self.clock.now()
             try:
                 detail = fault.inject()
             except TargetChanged:

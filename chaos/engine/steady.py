@@ -30,6 +30,7 @@ class Monitor:
         self.playbook = playbook
         self.load = parts.load
         self.canaries = parts.canaries
+        self.is_firing = parts.is_firing
         self.watch = parts.targets.watch
         self.gone = parts.gone
         self.clock = clock
@@ -77,7 +78,9 @@ class Monitor:
             return self._outside.read(probe) if wait else self._outside.latest(probe)
         if probe.query is not None:
             return self._compare(probe.query, probe.wants(), seconds)
-        on = self.canaries is not None and probe.alarm in self.canaries.firing()
+        on = self.is_firing(str(probe.alarm))
+        if on is None:
+            return ProbeReading(False, "unknown (Prometheus cannot be read)", no_data=True)
         return ProbeReading(not on, "on" if on else "off")
 
     def _compare(self, query: Query, tolerance: str, seconds: float = WINDOW_S) -> ProbeReading:
@@ -107,7 +110,7 @@ class Monitor:
                     return False  # a load that has only just begun has no figures yet
                 reading = self._read(probe, wait=False)
                 return None if reading is None else not reading.ok
-        return self.canaries is not None and condition.alarm in self.canaries.firing()
+        return self.is_firing(str(condition.alarm))
 
     def _no_data_limit_s(self, condition: StopCondition) -> float:
         probes = self.playbook.steady_state_hypothesis.probes

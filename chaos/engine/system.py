@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from blackstart.system import System
 from chaos.actions import Planned
+from reports.alerts.selector import is_of_canaries
 from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
@@ -137,6 +138,20 @@ class Canaries(Protocol):
         ...
 
     def died(self) -> str | None: ...
+
+
+class Alerts(Protocol):
+    """The interface of a watch on the user's own alerts, which are named as in playbooks."""
+
+    def start(self) -> None: ...
+
+    def stop(self) -> None: ...
+
+    def is_firing(self, name: str) -> bool | None:
+        """None if that is not known."""
+        ...
+
+    def has_fired(self, name: str) -> bool: ...
 
 
 class EvidenceReader(Protocol):
@@ -277,6 +292,13 @@ class Parts(NamedTuple):
     """How a probe reaches the node that it names."""
     in_vain: Callable[[], str | None] = lambda: None
     """A message while no operation of the user's own load has succeeded, else None."""
+    alerts: Alerts | None = None
+
+    def is_firing(self, name: str) -> bool | None:
+        """Whether an alarm of the canaries or an alert of the user's is firing; None if that is not known."""
+        if is_of_canaries(name):
+            return self.canaries is not None and name in self.canaries.firing()
+        return None if self.alerts is None else self.alerts.is_firing(name)
 
 
 class InstrumentedSystem(System):

@@ -20,8 +20,10 @@ from chaos.planning.plan import RunPlan, disturbance, make_plan, patience_of, to
 from chaos.planning.series import unroll
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
+from chaos.playbook.actions import held_until
 from chaos.playbook.load import PLAYBOOKS
-from chaos.playbook.probes import outcomes
+from chaos.playbook.probes import CANARY_ALARMS, outcomes
+from reports.alerts.selector import is_of_canaries
 from reports.checkers.plug_ins import installed
 from reports.rundir.records import Promises
 
@@ -122,10 +124,27 @@ def planned(
 
 
 def alarms_of(playbook: Playbook) -> list[str]:
-    """Every alarm that the playbook names."""
+    """Every alarm of the canaries that the playbook names."""
+    return [name for name in _named_in(playbook) if is_of_canaries(name)]
+
+
+def alerts_of(playbook: Playbook) -> list[str]:
+    """Every alert of the user's Prometheus that the playbook names."""
+    return [name for name in _named_in(playbook) if not is_of_canaries(name)]
+
+
+def refuse_alerts(playbook: Playbook) -> None:
+    """Reject references to alerts, for a system without a Prometheus."""
+    for name in alerts_of(playbook):
+        hint = "For an alert of your own, name your Prometheus in a target file: 'prometheus: http://HOST:9090'."
+        raise InputError(f"'{name}' is not an alarm: {CANARY_ALARMS}", hint=hint)
+
+
+def _named_in(playbook: Playbook) -> list[str]:
     named = [*(promise.name for promise in playbook.expect.alarms), *playbook.expect.quiet]
     named += [condition.alarm for condition in playbook.safety.stop_conditions if condition.alarm]
     named += [probe.alarm for probe in playbook.steady_state_hypothesis.probes if probe.alarm]
+    named += filter(None, map(held_until, playbook.method))
     return named
 
 

@@ -18,6 +18,7 @@ from blackstart.options import Strict
 from chaos.actions import BaseAction, SystemAction, system_actions
 from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.faults.registry import AnyFault, faults
+from chaos.playbook.probes import AlarmName
 
 Patience = Annotated[
     Duration,
@@ -47,6 +48,21 @@ class LastingAction(_Targeted):
         return value
 
 
+class HeldAction(LastingAction):
+    until: AlarmName | None = Field(default=None, description="it ends once this alarm or alert fires; 'for' at most")
+
+    @model_validator(mode="after")
+    def has_a_limit(self) -> HeldAction:
+        if self.until is not None and self.for_ is None:
+            raise ValueError("'until' needs 'for': how long the fault may last if the alert does not fire")
+        return self
+
+
+def held_until(action: object) -> str:
+    """The alarm that ends an action's fault; empty if only time does."""
+    return (action.until or "") if isinstance(action, HeldAction) else ""
+
+
 class FaultAction(_Targeted):
     """Injects one fault. Each fault has a subclass, which narrows ``action`` and ``with``."""
 
@@ -69,7 +85,7 @@ def action_of(fault: type[AnyFault]) -> type[FaultAction]:
     if fault.name in get_args(RollingFault):
         about = "waits until no fault is active, all groups have their voters, and earlier ones are over"
         fields["alone"] = (bool, Field(default=False, description=about))
-    bases: Any = FaultAction if fault.permanent else (FaultAction, LastingAction)
+    bases: Any = FaultAction if fault.permanent else (FaultAction, HeldAction)
     model: type[FaultAction] = create_model(f"{fault.__name__}Action", __base__=bases, __doc__=fault.about(), **fields)
     return model
 

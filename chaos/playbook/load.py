@@ -15,13 +15,13 @@ from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.actions import system_actions
 from chaos.errors import FileProblems
-from chaos.playbook.actions import ACTIONS, LastingAction
+from chaos.playbook.actions import ACTIONS, LastingAction, held_until
 from chaos.playbook.model import Playbook, parse_mode
+from reports.alerts.selector import is_of_canaries
 
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
 HINT = "'blackstart schema --fields' lists every field, 'blackstart schema --example' prints a playbook."
 SELECTOR = "is not understood: write az=b, rack=b1, role=storage, node=storage-a1, terms joined by commas, or all"
-ALARM = "is not an alarm: the alarms are cfa-availability and one for each zone, cfa-zone-a"
 KIND = DocumentKind(
     name="playbook",
     model=Playbook,
@@ -35,12 +35,9 @@ KIND = DocumentKind(
         "leader-of(system)",
         "tolerance": "is not understood: write a comparison like '>= 0.999', or 'p99 <= 200ms'",
         "when": "is not understood: write a comparison like '< 0.5', or 'p99 > 2s' (in s or ms)",
-        "alarm": ALARM,
-        "alarms": ALARM,
-        "alarms.name": ALARM,
-        "quiet": ALARM,
     },
     elsewhere={
+        "expect.alarms.labels": """labels are part of the name: 'ShopDown{severity="page"}'""",
         "expect.availability": "availability is a probe, which is judged before and after the faults: "
         "steady-state-hypothesis: {probes: [{name: available, query: availability, tolerance: '>= 0.95'}]}",
     },
@@ -152,7 +149,7 @@ def probe_problems(playbook: Playbook, document: Document) -> list[str]:
     names = [probe.name for probe in probes]
     problems: list[str] = []
     for index, probe in enumerate(probes):
-        if probe.alarm and not playbook.canaries.enabled:
+        if is_of_canaries(probe.alarm or "") and not playbook.canaries.enabled:
             where = document.where(("steady-state-hypothesis", "probes", index, "alarm"))
             problems.append(f"{where}: would always hold: only canaries raise alarms, and they are not enabled")
     for index, condition in enumerate(playbook.safety.stop_conditions):
@@ -167,13 +164,18 @@ def alarm_problems(playbook: Playbook, document: Document) -> list[str]:
     expect = playbook.expect
     named = {promise.name for promise in expect.alarms}
     problems: list[str] = []
-    if (named or expect.quiet) and not playbook.canaries.enabled:
+    if any(map(is_of_canaries, [*named, *expect.quiet])) and not playbook.canaries.enabled:
         where = f"line {document.line_of(('canaries', 'enabled'))}: canaries.enabled"
         problems.append(f"{where}: 'expect' is about alarms, which only canaries raise")
     for index, condition in enumerate(playbook.safety.stop_conditions):
-        if condition.alarm and not playbook.canaries.enabled:
+        if is_of_canaries(condition.alarm or "") and not playbook.canaries.enabled:
             where = document.where(("safety", "stop-conditions", index, "alarm"))
             problems.append(f"{where}: would never stop anything: only canaries raise alarms, and they are not enabled")
+    for index, action in enumerate(playbook.method):
+        if is_of_canaries(held_until(action)) and not playbook.canaries.enabled:
+            problems.append(
+                f"{document.where(('method', index, 'until'))}: only canaries raise it, and they are not enabled"
+            )
     for index, name in enumerate(expect.quiet):
         if name in named:
             where = document.where(("expect", "quiet", index))

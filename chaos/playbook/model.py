@@ -22,7 +22,7 @@ from chaos.playbook.actions import (
     Action,
 )
 from chaos.playbook.capacity import Provisioned, TableSpec, ThrottlePromise
-from chaos.playbook.probes import ALARM_PATTERN, AlarmName, Hypothesis, StopCondition
+from chaos.playbook.probes import AlarmName, Hypothesis, StopCondition
 from loadgen.profiles import PROFILES
 
 MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"
@@ -191,7 +191,7 @@ class DataPromise(Strict):
 class AlarmPromise(Strict):
     """An alarm that must fire ``within`` of the first injection, and clear ``clears-within`` of the last revert."""
 
-    name: AlarmName = Field(description="cfa-availability, or cfa-zone-b for a zone")
+    name: AlarmName = Field(description='cfa-availability, cfa-zone-b, or an alert of yours: ShopDown{job="web"}')
     within: Duration = Field(default=60.0, description="from the first fault's injection until it fires")
     clears_within: Duration | None = Field(default=None, description="from the last fault's heal until it clears")
 
@@ -204,7 +204,7 @@ class AlarmPromise(Strict):
 
 def or_name(schema: dict[str, Any]) -> None:
     """Let the JSON Schema of a list of alarm expectations accept bare names."""
-    schema["items"] = {"anyOf": [schema["items"], {"type": "string", "pattern": ALARM_PATTERN}]}
+    schema["items"] = {"anyOf": [schema["items"], {"type": "string"}]}
 
 
 class Expect(Strict):

@@ -8,14 +8,16 @@ import re
 from collections.abc import Callable
 from typing import Annotated, Literal, NamedTuple
 
-from pydantic import Field, ValidationInfo, field_validator, model_validator
+from pydantic import AfterValidator, Field, ValidationInfo, field_validator, model_validator
 
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.playbook.questions import ADDRESS, Question, Url
+from reports.alerts.selector import is_of_canaries, selector_of
 
 TOLERANCE_PATTERN = r"^(?:p(\d\d(?:\.\d+)?|100)\s*)?(>=|<=|>|<|==)\s*(\d+(?:\.\d+)?)\s*(ms|s)?$"
 ALARM_PATTERN = r"^cfa-(availability|zone-[a-z0-9][a-z0-9_.-]*)$"
+CANARY_ALARMS = "the canaries' alarms are cfa-availability and one for each zone, cfa-zone-a"
 COMPARISONS: dict[str, Callable[[float, float], bool]] = {
     ">=": operator.ge,
     "<=": operator.le,
@@ -24,7 +26,16 @@ COMPARISONS: dict[str, Callable[[float, float], bool]] = {
     "==": operator.eq,
 }
 
-AlarmName = Annotated[str, Field(pattern=ALARM_PATTERN)]
+
+def _alarm_name(name: str) -> str:
+    if not is_of_canaries(name):
+        selector_of(name)
+    elif not re.fullmatch(ALARM_PATTERN, name):
+        raise ValueError(f"'{name}' is not an alarm: {CANARY_ALARMS}")
+    return name
+
+
+AlarmName = Annotated[str, Field(min_length=1), AfterValidator(_alarm_name)]
 Query = Literal["availability", "operations-per-second", "redundancy", "latency"]
 
 
@@ -82,7 +93,7 @@ class SteadyStateProbe(Question):
     query: Query | None = Field(default=None, description="a metric of the load or the nodes")
     promql: str | None = Field(default=None, description="a query whose every series must be within the tolerance")
     prometheus: Url | None = Field(default=None, description="the server for 'promql'")
-    alarm: AlarmName | None = Field(default=None, description="a canary alarm that must not be firing")
+    alarm: AlarmName | None = Field(default=None, description="an alarm or an alert of yours that must not be firing")
     node: str | None = Field(default=None, description="the target file's node to probe or run the command on")
     tolerance: str | None = Field(
         default=None, pattern=TOLERANCE_PATTERN, description="of 'query' and 'promql': '>= 0.95', 'p99 <= 200ms'"
@@ -153,7 +164,7 @@ class StopCondition(Strict):
     when: str | None = Field(
         default=None, pattern=TOLERANCE_PATTERN, description="what aborts the run, such as '< 0.5'"
     )
-    alarm: AlarmName | None = Field(default=None, description="or: this alarm is firing")
+    alarm: AlarmName | None = Field(default=None, description="or: this alarm or alert is firing")
     probe: str | None = Field(default=None, description="or: the steady state's probe of this name does not hold")
     for_: Duration = Field(default=5.0, description="how long it must hold")
 

@@ -10,15 +10,18 @@ from typing import NamedTuple
 import msgspec
 
 from blackstart.excuses import Excused
-from reports.audit.result import KINDS, Audit, Dependency, Finding, Outcome
+from reports.audit.result import KINDS, AlertOutcome, Audit, Dependency, Finding, Outcome
 from reports.checkers.journey import all_there, fates_in_words
 from reports.phrases import counted, listed, shortened
 from reports.render import markdown
+from reports.render.alerts import WORDS
 from reports.render.junit import junit
 from reports.render.suite import plain_page
 from reports.rundir import CheckResult, Verdict
 
 RESULT, SUMMARY, PAGE = "audit.json", "summary.md", "report.html"
+ALERTS = "Your alerts"
+REASONS_MAX = 3
 COLUMN, ROW = 140, 104
 
 
@@ -30,7 +33,8 @@ def publish(audit: Audit, directory: Path) -> None:
         "audit.html.j2",
         audit=audit,
         kinds=KINDS,
-        notes=dict(notes(audit)),
+        notes={title: lines for title, lines in notes(audit) if title != ALERTS},
+        grades=WORDS,
         rows=under_routes(audit),
         graph=_graph(audit),
     )
@@ -56,6 +60,7 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         "Data stores": _stores(audit),
         "Volumes": _volumes(audit),
         "Journeys": _journeys(audit),
+        ALERTS: list(map(_alerts, audit.alerts)),
         "Dependencies": list(map(_dependency, audit.links)),
         "Retries": [line for outcome in audit.experiments for line in outcome.retries],
         "No restart policy": _restart_policies(audit),
@@ -89,6 +94,10 @@ def _volumes(audit: Audit) -> list[str]:
         if outcome.writes is None and (proof := audit.proof_of(outcome)):
             lines.append(f"In {outcome.name}, {proof}.")
     return lines
+
+
+def _alerts(outcome: AlertOutcome) -> str:
+    return " ".join([outcome.sentence, *(f"{reason}." for reason in outcome.grade.reasons[:REASONS_MAX])])
 
 
 def _dependency(link: Dependency) -> str:
@@ -180,6 +189,9 @@ def _as_verdict(audit: Audit) -> Verdict:
     ]
     involved = {name for it in audit.findings for name in it.experiments}
     checks += [CheckResult(name=it.name, result="ok") for it in audit.experiments if it.name not in involved]
+    checks += [
+        CheckResult(name=it.name, result="ok", why=it.sentence) for it in audit.alerts if it.name not in involved
+    ]
     checks += [
         CheckResult(name=it.id, result="unknown" if it in audit.gaps() else "skipped", why=it.why)
         for it in audit.untested

@@ -13,6 +13,7 @@ from blackstart.claims import UNTESTED, Claim, Stop, Word, decide
 from blackstart.excuses import Excused
 from reports.checkers.journey import fates_in_words
 from reports.phrases import counted, listed
+from reports.rundir.verdict import AlertGrade
 
 KINDS = {
     "loss": "Lost writes",
@@ -25,6 +26,7 @@ KINDS = {
     "late": "Writes appear late",
     "hang": "No timeout",
     "cache": "Hard dependency on a cache",
+    "unnoticed": "Harm without an alert",
 }
 """The kinds of finding, worst first."""
 _CLAUSES = {
@@ -38,6 +40,7 @@ _CLAUSES = {
     "overload": "routes stay slow after a fault of {}",
     "hang": "requests hang without {}",
     "cache": "routes fail while {} is down",
+    "unnoticed": "a fault of {} pages nobody",
 }
 """A finding in the first sentence, with the service that its id names."""
 
@@ -116,6 +119,28 @@ class Outcome(msgspec.Struct, kw_only=True):
         if self.writes is not None:
             evidence += self.writes.acknowledged
         return Claim(self.name, "held", evidence=evidence, excused=tuple(dict.fromkeys(self.excused)))
+
+
+class AlertOutcome(msgspec.Struct, kw_only=True):
+    """How the project's own alerts did in one experiment."""
+
+    name: str
+    title: str
+    run: str
+    grade: AlertGrade
+
+    @property
+    def is_unnoticed(self) -> bool:
+        return self.grade.grade in ("missed", "muted")
+
+    @property
+    def sentence(self) -> str:
+        return f"When {self.title}: {self.grade.text}."
+
+    def as_claim(self) -> Claim:
+        """That the experiment was played. What the alerts missed is said, but is a finding only on request."""
+        text = f"nobody is paged when {self.title}" if self.is_unnoticed else ""
+        return Claim(self.name, "held", text, evidence=self.grade.harm.sent)
 
 
 class Finding(msgspec.Struct, kw_only=True):
@@ -220,6 +245,7 @@ class Audit(msgspec.Struct, kw_only=True):
     """The median latency without a fault, in milliseconds."""
     experiments: list[Outcome] = []
     claims: list[Claim] = []
+    alerts: list[AlertOutcome] = []
 
     def add(self, finding: Finding) -> None:
         finding.accepted = finding.id in self.accepted
@@ -238,14 +264,17 @@ class Audit(msgspec.Struct, kw_only=True):
 
     def repeat(self, finding: Finding) -> str:
         if not finding.playbook:
-            return " ".join(filter(None, [self.command, self.load_options, f"--only={finding.experiments[0]}"]))
+            required = "--require-alerts" if finding.kind == "unnoticed" else ""
+            return " ".join(
+                filter(None, [self.command, self.load_options, required, f"--only={finding.experiments[0]}"])
+            )
         files = ["--play", f"{self.directory}/{finding.playbook}", "--targets", f"{self.directory}/{finding.targets}"]
         return f"{self.command} {shlex.join(files)}"
 
     def conclude(self, stop: Stop | None = None) -> None:
         """Decide the verdict. ``stop`` says why the series ended early."""
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
-        setting = f"in {counted(len(self.experiments), 'experiment')} on {scope}"
+        setting = f"in {counted(len(self.experiments) + len(self.alerts), 'experiment')} on {scope}"
         if stop is not None:
             setting += f", before the audit was {stop.word}"
         decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
@@ -260,5 +289,9 @@ class Audit(msgspec.Struct, kw_only=True):
         for outcome in sorted(self.experiments, key=lambda outcome: (not outcome.proof, outcome.writes is None)):
             if outcome.name not in involved:
                 yield replace(outcome.as_claim(), text=self.proof_of(outcome) or clause)
+        for alerted in self.alerts:
+            if alerted.name not in involved:
+                claim = alerted.as_claim()
+                yield replace(claim, text=claim.text or clause)
         for gap in self.untested:
             yield replace(gap.as_claim(), stopped=stop is not None)

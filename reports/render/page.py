@@ -21,7 +21,7 @@ from reports.checkers.registry import checks
 from reports.figures import recovery_step
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
-from reports.render import again, anomaly, chain, charts, ledger
+from reports.render import again, alerts, anomaly, chain, charts, ledger
 from reports.render.charts import Axis, LabelledSpan
 from reports.render.review import review
 from reports.rundir import CheckResult, Event, FaultRecord, Finding, NodeInfo, Plan, Verdict
@@ -93,6 +93,8 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             tiles=_tiles(verdict, plan),
             chains=chain.pictures(verdict, plan, evidence.system),
             review=review(evidence, verdict, each),
+            alert_pictures=alerts.pictures(verdict),
+            alerts_before=alerts.before(verdict.alerts.before if verdict.alerts else []),
             drawing=Markup(drawing),
             columns=columns,
             host_sampled=bool(evidence.host),

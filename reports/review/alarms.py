@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from reports.canaries import alarm_named_in
 from reports.phrases import seconds, shortened
 from reports.rundir import Expectation, Verdict
 
@@ -39,7 +40,7 @@ def mistakes(verdict: Verdict) -> Iterator[Mistake]:
     """Yield every early, late, missed or false alarm, from failed expectations and the ``alarms`` check."""
     for promise in verdict.expect:
         if kind := _broken(promise):
-            yield Mistake(promise.name.split(" ")[1], kind)
+            yield Mistake(alarm_named_in(promise), kind)
     for found in (found for check in verdict.checks if check.name == "alarms" for found in check.findings):
         what = found.get("what", "")
         yield from (Mistake(str(found.get("alarm")), kind, what) for said, kind in _SAID.items() if said in what)
@@ -59,7 +60,7 @@ def _broken(promise: Expectation) -> str:
 def reviewed(verdict: Verdict) -> list[Reviewed]:
     """Every alarm that fired, should have, or that the playbook names; those that were wrong come first."""
     wrong = [*mistakes(verdict)]
-    promised = [promise.name.split(" ")[1] for promise in verdict.expect if promise.name.startswith("alarm ")]
+    promised = [alarm_named_in(promise) for promise in verdict.expect if promise.name.startswith("alarm ")]
     names = dict.fromkeys([*(one.alarm for one in wrong), *(alarm.name for alarm in verdict.alarms), *promised])
     return [_reviewed(name, [one for one in wrong if one.alarm == name], verdict) for name in names]
 
@@ -76,7 +77,7 @@ def _reviewed(name: str, wrong: list[Mistake], verdict: Verdict) -> Reviewed:
     elif not promises or any(promise.result != "ok" for promise in promises):
         words, result = ["not known" if promises else "unexpected"], "unknown"
     else:
-        words, result = ["on time" if fired else "correctly quiet"], "ok"
+        words, result = ["correctly quiet" if promises[0].name.endswith(" quiet") else "on time"], "ok"
     return Reviewed(name, words, result, " ".join(told))
 
 

@@ -32,6 +32,10 @@ canaries   state: begin | end; at the begin what alarms are judged by: begin_boo
 window     begin_boot, end_boot, sent, region, zones: {az: availability, or null where nothing was sent}
 alarm      name, state: fired | cleared, az (or null: the region), threshold, shares: [availability of the last
            windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did
+alerts     of the user's Prometheus. state: begin, with rules: [{name, labels, query, for_s, interval_s}] and
+           alertmanager: bool; gap, with seconds and why; end, with errors: {rule: why}, and series: {rule: {selector:
+           [[from, to], ...]}}: when what a silent rule reads existed
+alert      name, labels, state: pending | firing | inactive, for_s, alertmanager: active | silenced | inhibited | ""
 notify     receiver, result: told | failing (it is tried again) | given-up | left (the canaries ended first), why,
            notices: [{id, alarm, state: fired | cleared}], empty where it was a heartbeat
 deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},

@@ -186,6 +186,63 @@ class AlarmRecord(msgspec.Struct, kw_only=True, frozen=True):
     cleared_s: float | None = None
 
 
+Muted = Literal["", "silenced", "inhibited", "undelivered"]
+AlertWord = Literal["alerted", "muted", "pending", "missed", "noise", "quiet", "unknown"]
+
+
+class AlertRecord(msgspec.Struct, kw_only=True, frozen=True):
+    """One of the user's Prometheus alerts, from when its condition began to hold until it no longer did.
+
+    ``fired_s`` None: it was only pending, and would have fired at ``would_fire_s``. ``cleared_s`` None: it lasted to
+    the end. ``muted`` says why Alertmanager notified nobody; ``undelivered``: it never got the alert.
+    """
+
+    name: str
+    labels: dict[str, str] = {}
+    pending_s: float
+    fired_s: float | None = None
+    cleared_s: float | None = None
+    would_fire_s: float | None = None
+    muted: Muted = ""
+
+
+class Harm(msgspec.Struct, kw_only=True, frozen=True):
+    """What the load met from a fault's injection until the next one's. Without harm, ``began_s`` is None."""
+
+    sent: int = 0
+    failed: int = 0
+    slow: int = 0
+    began_s: float | None = None
+    ended_s: float | None = None
+
+
+class AlertGrade(msgspec.Struct, kw_only=True, frozen=True):
+    """How the user's alerts did in one fault.
+
+    With harm: ``alerted``, ``delay_s`` after it began; only ``muted`` or ``pending`` alerts; or ``missed``, with the
+    ``reasons`` why rules were silent. Without harm: ``noise`` or ``quiet``. ``unknown``: the load or Prometheus says
+    too little.
+    """
+
+    fault: str
+    grade: AlertWord
+    text: str
+    harm: Harm
+    delay_s: float | None = None
+    alerts: list[AlertRecord] = []
+    reasons: list[str] = []
+
+
+class AlertReview(msgspec.Struct, kw_only=True, frozen=True):
+    """The user's alerts in a run. ``before`` fired without a fault; ``unread`` says when they could not be read."""
+
+    rules: int
+    has_alertmanager: bool
+    faults: list[AlertGrade] = []
+    before: list[AlertRecord] = []
+    unread: list[str] = []
+
+
 class CanaryLatency(msgspec.Struct, kw_only=True, frozen=True):
     """How long right answers took, in milliseconds: median and 99th percentile, by the keys of the availability."""
 
@@ -247,6 +304,8 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     replacements: list[Replacement] = []
     claims: list[Claim] = []
     """What the verdict was decided on; empty in verdicts that older releases stored."""
+    alerts: AlertReview | None = None
+    """None unless the target file names a Prometheus."""
 
     @property
     def exit_code(self) -> int:

@@ -87,6 +87,7 @@ def test_a_change_makes_due_only_the_steps_that_use_its_package():
     assert due_after_a_change_of("blackstart/sweep/judge.py") == everywhere
     assert due_after_a_change_of("chaos/kubernetes/pods.py") == everywhere | {"kubernetes", "all-kubernetes"}
     assert due_after_a_change_of("chaos/audit/gaps.py") == everywhere | {
+        "alerts",
         "audit",
         "audit-shop",
         "external-systems",
@@ -99,6 +100,10 @@ def test_a_change_makes_due_only_the_steps_that_use_its_package():
 
 ENTRANCES = {
     "blackstart.pytest_plugin",
+    "canaries.services.client_store",
+    "canaries.watch.argument",
+    "canaries.watch.endpoint",
+    "canaries.watch.resolving",
     "chaos.commands.doctor",
     "chaos.commands.fault",
     "chaos.commands.isolation",

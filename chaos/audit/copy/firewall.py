@@ -30,6 +30,7 @@ def isolate(copy_id: str, allowed: Collection[str]) -> str:
     chain input {{
         type filter hook input priority -10; policy accept;
         iifname {ours} ct direction reply accept
+        iifname {ours} ip ttl 1 goto refuse comment "Prometheus"
         iifname {ours} {host}
     }}
     chain forward {{

@@ -21,7 +21,7 @@ import docker.errors
 from blackstart._shared.documents.units import format_size
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit import sockets
-from chaos.audit.copy import firewall, policy, removal
+from chaos.audit.copy import firewall, paging, policy, removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
 from chaos.audit.copy.removal import for_agent
@@ -104,10 +104,24 @@ class Sandbox:
         self._checks: dict[str, OnDemandCheck] = {}
         self._directory = directory
         self._check_mounts()
-        declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in self._images().items()}
+        images = {name: image["Config"] for name, image in self._images().items()}
+        self.servers = self._monitoring_servers(images)
+        """The services that are a Prometheus or an Alertmanager, each with which."""
+        declared = {name: list(image.get("Volumes") or ()) for name, image in images.items()}
         self.storage = Storage(self.project, declared, directory / "files")
         Path(boot_mark(self.id)).touch(exist_ok=False)
         host.call("nft", text=firewall.isolate(self.id, copy.allowed))
+
+    def _monitoring_servers(self, images: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
+        servers = {}
+        for name, service in self.project.services.items():
+            if kind := paging.server_in(name, service, images[name]):
+                servers[name] = kind
+            if kind == paging.ALERTMANAGER and self._copy.allowed:  # only its image shows that it is one
+                raise InputError(
+                    f"with --allow, the Alertmanager {name} could page somebody", hint=f"Use --skip {name}."
+                )
+        return servers
 
     def _check_mounts(self) -> None:
         """Refuse bind mounts that lead to the host, or that are too large to copy."""
@@ -225,6 +239,8 @@ class Sandbox:
         document = self._copy.for_running(self.storage, self._devices)
         for name, command in self._commands.items():
             document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
+        for name in self.servers if self._copy.allowed else ():
+            document["services"][name] = paging.confined(document["services"][name])
         if why := self._compose(document, "up", "--detach", "--no-build", "--no-deps", *services, timeout_s=START_S):
             raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
         self._check_boot_mark()

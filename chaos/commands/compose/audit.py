@@ -83,6 +83,10 @@ def audit(
     copies: Annotated[
         int | None, typer.Option(min=1, max=16, help="Copies that play side by side; by default, as many as fit.")
     ] = None,
+    require_alerts: Annotated[
+        bool,
+        typer.Option("--require-alerts", help="Harm that no alert of the project's Prometheus notices is a finding."),
+    ] = False,
     playbook: Annotated[str | None, typer.Option("--play", help="Play this playbook instead of the series.")] = None,
     targets: Annotated[Path | None, typer.Option(metavar="FILE", help="The target file for --play.")] = None,
     out: Annotated[Path, typer.Option(help="Where the audit's directory goes.")] = Path("runs"),
@@ -94,7 +98,7 @@ def audit(
 
     Your running project and its data are never touched.
     """
-    limits = _limits(timeout, recovery, budget, copies)
+    limits = _limits(timeout, recovery, budget, copies)._replace(requires_alerts=require_alerts)
     if as_markdown and (as_json or dry):
         raise InputError("--markdown cannot go with --json or --dry-run")
     if bool(playbook) != bool(targets) or (

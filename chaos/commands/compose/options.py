@@ -16,6 +16,7 @@ from blackstart.errors import InputError
 from chaos.audit.copy import project
 from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.firewall import ALLOWANCES
+from chaos.audit.copy.paging import without_alertmanager
 from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery import Discovery
@@ -73,6 +74,7 @@ class Limits(NamedTuple):
     recovery_s: float
     budget_s: float
     copies: int | None
+    requires_alerts: bool = False
 
 
 def split(values: Sequence[str] | None) -> list[str]:
@@ -90,6 +92,9 @@ class Subject:
         self.project, self.left_out = trimmed(
             with_bound_volumes(project.load(files or (), split(profiles), self.skipped))
         )
+        if self.allowed:
+            self.project, alertmanagers = without_alertmanager(self.project)
+            self.left_out += alertmanagers
         refuse_unsafe(self.project)
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]

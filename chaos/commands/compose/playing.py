@@ -35,6 +35,9 @@ def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result:
         with subject.running(traffic, directory, limits.timeout_s) as (runner, discovery):
             describe(result, runner.layout, subject.project)
             result.untested += [gap.as_untested(only) for gap in discovery.gaps]
+            if limits.requires_alerts and runner.layout.monitoring is None:
+                why = "--require-alerts needs a Prometheus with alerting rules in the project, and a load"
+                result.untested.append(Untested("untested:required-alerts", why, blocks=True))
             show.discovered(result)
             experiments = _experiments(runner, only, result)
             copies = limits.copies or _fitting_copies(subject, runner, discovery, len(experiments))
@@ -89,7 +92,9 @@ def _play(
     queue, count = queue_of(experiments, runner, deadline), limits.copies or 1
 
     def new_auditor(runner: Runner, turns: Turns) -> Auditor:
-        return Auditor(runner, result, limits.recovery_s, lambda finding: show.finding(finding, console()), turns)
+        auditor = Auditor(runner, result, limits.recovery_s, lambda finding: show.finding(finding, console()), turns)
+        auditor.requires_alerts = limits.requires_alerts
+        return auditor
 
     copies = Copies(
         runner, queue, subject.copy, new_auditor, lambda experiment: show.progress(experiment, queue, count)
@@ -103,6 +108,7 @@ def _play(
         # Whichever copy was quicker, the tables have the order of the series.
         places = {experiment.name: number for number, experiment in enumerate(experiments)}
         result.experiments.sort(key=lambda outcome: places.get(outcome.name.removesuffix(":safe"), 0))
+        result.alerts.sort(key=lambda outcome: places[outcome.name])
     if left := [experiment.name for experiment in queue.left]:
         why = f"--budget leaves out {counted(len(left), 'experiment')}: {shortened(left, NAMED_MAX)}"
         result.untested.append(Untested("untested:budget", why))

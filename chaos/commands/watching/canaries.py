@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
+import socket
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import typer
 
@@ -16,6 +17,7 @@ from canaries.alarms import ZONE
 from canaries.config import TABLE, Endpoint
 from canaries.cost import monthly_usd
 from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.notify.file import NotifyFile
 from canaries.overview import Overview
 from canaries.policy import least_policy
 from canaries.rules.budget import store_objectives
@@ -148,24 +150,58 @@ def canaries(
         watched = at_endpoints(wanted, keep_table, yes)
     else:
         watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
-    spec = wanted.spec
-    own, warnings = written.for_canaries([one.az for one in watched.endpoints], spec.window) if written else ((), [])
-    listener = listening(metrics, listen)
+    again = command_of(context, None if wanted.endpoints else watched.id)
+    reporting = Reporting(out, receivers, listening(metrics, listen), as_json)
+    watch_until(seconds, wanted, watched, written, writers, reporting, again)
+
+
+class Reporting(NamedTuple):
+    """Where the canaries' results go."""
+
+    out: Path
+    receivers: NotifyFile | None
+    metrics: socket.socket | None
+    as_json: bool
+
+
+def watch_until(
+    seconds: float | None,
+    wanted: WatchRequest,
+    watched: MonitorTarget,
+    written: LocatedRules | None,
+    writers: Writers,
+    reporting: Reporting,
+    again: str,
+) -> None:
+    """Run the canaries for so long, or until Ctrl-C. ``again`` is the command that restarts them."""
+    spec, zones = wanted.spec, [endpoint.az for endpoint in watched.endpoints]
+    rules, warnings = written.for_canaries(zones, spec.window) if written else ((), [])
     writers.prepare()
-    canary_run = CanaryRun(watched, out, command_of(context, None if wanted.endpoints else watched.id))
+    canary_run = CanaryRun(watched, reporting.out, again)
     store_objectives(canary_run.run.path, objectives_for(written, watched))
     with hangup_interrupts(), registered(watched) as use, running(canary_run, wanted, writers.orders, use) as parts:
         fleet, companion, series, overview = parts
-        take_leave(canary_run, receivers)
-        tell_receivers(receivers, canary_run, (OF + 1) * spec.window)
-        settings = (spec.window, spec.threshold, own, wanted.probing, overview, [*wanted.warnings, *warnings])
-        watch = CanaryWatch(fleet, companion, canary_run, series, *settings, written.file.limits_ms if written else ())
-        with serving(watch.meter, listener):
+        take_leave(canary_run, reporting.receivers)
+        tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window)
+        watch = CanaryWatch(
+            fleet,
+            companion,
+            canary_run,
+            series,
+            spec.window,
+            spec.threshold,
+            rules=rules,
+            probing=wanted.probing,
+            overview=overview,
+            warnings=[*wanted.warnings, *warnings],
+            limits_ms=written.file.limits_ms if written else (),
+        )
+        with serving(watch.meter, reporting.metrics):
             watch.until(None if seconds is None else boot_s() + seconds, use)
         problems = fleet.stop()
         watch.finish()
     writers.say_what_stays()
-    summary(canary_run.run.path, fleet, watch, overview, as_json)
+    summary(canary_run.run.path, fleet, watch, overview, reporting.as_json)
     if problems:
         raise PlatformError("; ".join(problems))
 

@@ -17,6 +17,7 @@ from canaries.notify.outbox import STANDS_S
 from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.commands.watching.notify import sentence
 from chaos.planning.prepare import Prepared
+from reports.alerts.selector import is_of_canaries
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""
@@ -62,7 +63,7 @@ class Receivers:
     def _silence(self) -> None:
         playbook = self._prepared.playbook
         seconds = playbook.safety.max_duration + AROUND_S + STANDS_S
-        alarms = [promise.name for promise in playbook.expect.alarms]
+        alarms = [promise.name for promise in playbook.expect.alarms if is_of_canaries(promise.name)]
         for receiver in self._alertmanagers:
             for alarm in alarms:
                 self._silences.append(silence(receiver, alarm, self._watched, self._prepared.name, seconds))

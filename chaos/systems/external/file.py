@@ -21,6 +21,7 @@ from blackstart.machine import MachineNode
 from blackstart.nodes import CLIENT
 from blackstart.options import Strict
 from blackstart.plugins import NAME_PATTERN
+from chaos.alerts.settings import Server, or_url
 from chaos.errors import FileProblems
 from chaos.faults.fields import Duration, Selectors
 from chaos.kubernetes.settings import Kubernetes
@@ -233,6 +234,12 @@ class TargetFile(Strict):
     roles: dict[Word, TargetRole] = Field(default={})
     nodes: dict[Word, TargetNode] = Field(default={}, max_length=NODES_MAX)
     load: OwnLoad | None = None
+    prometheus: Server | None = Field(
+        default=None, description="yours, whose alerts are graded", json_schema_extra=or_url
+    )
+    alertmanager: Server | None = Field(
+        default=None, description="with prometheus: for silences and inhibition", json_schema_extra=or_url
+    )
     consistency: str | None = Field(
         default=None, description="the promised model, such as eventual; by default, the workload's strongest"
     )
@@ -251,6 +258,8 @@ class TargetFile(Strict):
                 raise ValueError(f"'{section}' needs 'nodes', and goes with none of 'compose', 'machine' and 'ssh'")
             if not getattr(self, section) and any(getattr(node, field) for node in self.nodes.values()):
                 raise ValueError(f"a node's '{field}' needs the section '{section}'")
+        if self.alertmanager and not self.prometheus:
+            raise ValueError("'alertmanager' needs 'prometheus'")
         if self.spare and not self.on_hosts:
             raise ValueError("spare: it belongs to hosts, with 'ssh'")
         for name, node in self.nodes.items():
@@ -322,6 +331,7 @@ class TargetFile(Strict):
     def digest(self) -> str:
         """Identifies the file whose faults are to be healed, whatever it promises."""
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
+        ignored |= {"prometheus": True, "alertmanager": True}
         ignored |= {"roles": {"__all__": {"consistency", "read_only", *CONTAINERS_ONLY}}}
         ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "aliases", "journey"}
         unused = [it for it in PLATFORMS if not getattr(self, it)]  # earlier releases recorded it without them

@@ -33,6 +33,7 @@ from chaos.playbook import Playbook, load
 from chaos.playbook.model import parse_mode
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external import file
+from chaos.systems.external.alerts import check_alerts
 from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.journeys import DEFAULT_LOAD, check_services, read_journeys
@@ -129,13 +130,14 @@ def prepare_external(
     try:
         groups = groups_of(machine, resolved.targets.roles)
         refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
+        unwatchable = check_alerts(playbook, resolved.targets, machine)
     finally:
         release(machine)
     promises = promises_of(resolved.targets, nodes)
     if resolved.targets.load is not None:
         check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
         check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
-    return replace(prepared, promises=promises)
+    return replace(prepared, promises=promises, unworkable=prepared.unworkable + unwatchable)
 
 
 def wants_canaries(playbook: Playbook) -> bool:

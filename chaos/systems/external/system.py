@@ -11,6 +11,8 @@ from typing import Any
 
 from blackstart.errors import Deviation
 from blackstart.system import System
+from chaos.alerts.servers import Unreadable
+from chaos.alerts.watch import AlertWatch
 from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
@@ -23,8 +25,9 @@ from chaos.nemesis import reaper
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.nemesis.nemesis import Nemesis
-from chaos.planning.prepare import Prepared
+from chaos.planning.prepare import Prepared, alerts_of
 from chaos.systems.external.aftermath import recovered, still_failing
+from chaos.systems.external.alerts import servers_of
 from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.journeys import JourneyLoad
 from chaos.systems.external.load import CustomLoad
@@ -99,6 +102,7 @@ class ExternalSystem(InstrumentedSystem):
         health.start()
         self._await_health(health)
         self._health = health
+        alerts = self._alerts()
         self._closing.callback(self._dismiss, reaper.start(machine.id, self.record.directory))
         faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
         self._closing.callback(faults.close)
@@ -107,8 +111,22 @@ class ExternalSystem(InstrumentedSystem):
         self._closing.callback(load.close)
         targets = Targets(self.prepared.plan.nodes, health, faults)
         return Parts(
-            targets, load, self._canaries(load), probe_target=partial(probe_target, machine), in_vain=load.in_vain
+            targets,
+            load,
+            self._canaries(load),
+            probe_target=partial(probe_target, machine),
+            in_vain=load.in_vain,
+            alerts=alerts,
         )
+
+    def _alerts(self) -> AlertWatch | None:
+        servers = servers_of(self.targets, self.machine)
+        if servers is None:
+            return None
+        try:
+            return AlertWatch(servers, alerts_of(self.prepared.playbook), self.clock.now, self.records.emit)
+        except Unreadable as error:
+            raise Deviation(f"the alerts cannot be watched: {error}") from None
 
     def _new_load(self) -> CustomLoad:
         own = self.targets.load

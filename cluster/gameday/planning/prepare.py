@@ -10,7 +10,7 @@ from pathlib import Path
 from blackstart._shared.documents.source import name_of
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.nodes import CLIENT, NodeRef
-from chaos.planning.prepare import Prepared, check_alarms, planned
+from chaos.planning.prepare import Prepared, check_alarms, planned, refuse_alerts
 from chaos.playbook import load
 from cluster import serving
 from cluster import topology as topologies
@@ -48,6 +48,7 @@ def prepare(
     if topology_path.parent == topologies.DIRECTORY:
         playbook = playbook.model_copy(update={"topology": topology_path.stem})
     check_alarms(playbook, sorted(topology.azs))
+    refuse_alerts(playbook)
     check_regions(playbook, topology)
     prepared = planned(playbook, path, topology, topology_path, [*nodes] or topology_nodes(topology), seed, variables)
     warnings = list(prepared.warnings)

@@ -83,6 +83,23 @@ def rabbitmq_stand_in():
             api.remove_image(name)
 
 
+def monitoring_stand_ins():
+    """For a fixture: Debian's Prometheus and Alertmanager, which read their settings where the usual images do."""
+    commands = {
+        "prometheus": '["prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/data"]',
+        "alertmanager": """["prometheus-alertmanager", "--config.file=/etc/alertmanager/alertmanager.yml", \\
+            "--storage.path=/data", "--cluster.listen-address="]""",
+    }
+    for base in image_of(["prometheus", "prometheus-alertmanager"], files_in("/usr/share/prometheus/alertmanager")):
+        names = {kind: f"stand-in/{kind}:{base.partition(':')[2]}" for kind in commands}
+        with engine.connect() as api:
+            for kind, name in names.items():
+                _build(api, name, f"FROM {base}\nVOLUME /data\nCMD {commands[kind]}")
+            yield {f"{kind.upper()}_IMAGE": name for kind, name in names.items()}
+            for name in names.values():
+                api.remove_image(name)
+
+
 def _build(api, name, text):
     lines = list(api.build(fileobj=io.BytesIO(text.encode()), tag=name, rm=True, decode=True))
     assert not any("error" in line for line in lines), lines

@@ -36,7 +36,13 @@ class CanaryRig:
         self._pending: list[Probe] = []
         self.sent: list[Probe] = []
         self.fleet: Any = SimpleNamespace(
-            zones=("here",), endpoints=endpoints, interval_s=1.0, grace_s=3.5, probes=self._take, died=lambda: None
+            zones=("here",),
+            endpoints=endpoints,
+            interval_s=1.0,
+            grace_s=3.5,
+            events=[],
+            probes=self._take,
+            died=lambda: None,
         )
 
     def _take(self) -> list[Probe]:

@@ -264,7 +264,7 @@ def test_every_mistake_is_told_with_its_line() -> None:
         (12, "the burn rate of this objective cannot exceed 100"),
         (13, "canaries have no operation 'scan'"),
         (14, "'az' belongs in the rules that a composite names"),
-        (17, "a rule has one of 'availability', 'burn-rate' and 'composite'"),
+        (17, "a rule has one of 'availability', 'latency', 'burn-rate' and 'composite'"),
         (21, "templates are not expanded"),
         (22, "clear.threshold: must be between the availability's threshold and 1"),
     ]

@@ -14,6 +14,7 @@ from blackstart.errors import InputError
 from canaries.cost import monthly_usd
 from chaos.cli import run
 from chaos.commands.watching import canaries as command
+from chaos.commands.watching.request import checked
 from chaos.monitoring.canary_run import CanaryRun
 from chaos.monitoring.endpoints import endpoints_watched, parse_endpoints
 from loadgen.address import on_aws, region_of
@@ -113,11 +114,11 @@ def test_a_cluster_and_endpoints_exclude_one_another(endpoint: OddEndpoint, caps
 
 def test_a_window_at_endpoints_needs_no_interval_for_each_zone() -> None:
     asked = {"interval": "1s", "window": "2s"}
-    assert command.checked(asked, at_endpoints=True).window == 2.0
+    assert checked(asked, at_endpoints=True).window == 2.0
     with pytest.raises(InputError, match="--window: a window of canaries holds at least three intervals"):
-        command.checked(asked, at_endpoints=False)
+        checked(asked, at_endpoints=False)
     with pytest.raises(InputError, match="--window: a window holds at least two intervals"):
-        command.checked(asked | {"window": "1s"}, at_endpoints=True)
+        checked(asked | {"window": "1s"}, at_endpoints=True)
 
 
 # Cost.
@@ -358,6 +359,6 @@ def test_canaries_that_go_on_begin_in_an_outage_too(tmp_path: Path) -> None:
 def test_a_web_server_is_no_database(endpoint: OddEndpoint, tmp_path: Path) -> None:
     endpoint.answers["DescribeTable"] = lambda body: (404, {})
     watching = Watching(endpoint.url, tmp_path)
-    with pytest.raises(InputError, match="endpoint a refuses: HTTP 404"):
+    with pytest.raises(InputError, match=r"HTTP 404 is not a DynamoDB response\n.*get:URL"):
         watching.companion.prepare(TABLE)
     watching.end()

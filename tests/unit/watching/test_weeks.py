@@ -51,7 +51,7 @@ class Rig:
         self.series = Series(self.files / "series.sqlite", lambda: self.now)
         self.overview = Overview(self.files, ENDPOINTS, "t")
         fleet: Any = SimpleNamespace(
-            zones=("here",), endpoints=ENDPOINTS, interval_s=1.0, grace_s=0.0, probes=lambda: self.probes
+            zones=("here",), endpoints=ENDPOINTS, interval_s=1.0, grace_s=0.0, events=[], probes=lambda: self.probes
         )
         nobody: Any = SimpleNamespace(look=lambda probes: None)
         self.watch = CanaryWatch(

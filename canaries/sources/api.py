@@ -1,0 +1,57 @@
+"""Reads from the HTTP API of Prometheus or Alertmanager."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final, NamedTuple
+from urllib.parse import urlencode, urlsplit
+
+from blackstart._shared.web.client import ExchangeFailed, TooLong, exchange
+from blackstart._shared.web.network import Connect, connect_tcp
+from canaries.sources.counts import UnreadableSource
+
+ANSWER_BYTES_MAX: Final = 16 << 20
+
+
+class Api(NamedTuple):
+    """``authorization`` is a file with that header, reread as tokens rotate."""
+
+    url: str
+    authorization: str | None
+    limit_s: float
+    connect: Connect = connect_tcp
+
+    def get(self, path: str, parameters: Mapping[str, str], advice: str = "") -> bytes:
+        """The body of a result or of a refused query. Raises :class:`UnreadableSource`, with ``advice`` if too long."""
+        base = urlsplit(self.url)
+        url = base._replace(path=base.path.rstrip("/") + path, query=urlencode(parameters)).geturl()
+        try:
+            with exchange(url, timeout_s=self.limit_s, headers=self._headers(), connect=self.connect) as response:
+                if response.status not in (200, 400, 422):
+                    raise UnreadableSource(f"answered HTTP {response.status}")
+                return response.read(ANSWER_BYTES_MAX)
+        except TooLong:
+            raise UnreadableSource(f"has too many series, more than {ANSWER_BYTES_MAX >> 20} MiB{advice}") from None
+        except TimeoutError:
+            raise UnreadableSource(f"did not answer within {self.limit_s:g} s") from None
+        except ExchangeFailed as error:
+            raise UnreadableSource(f"cannot be read: {error}") from None
+        except OSError as error:
+            raise UnreadableSource(f"cannot be reached: {error.strerror or type(error).__name__}") from None
+
+    def _headers(self) -> dict[str, str]:
+        if self.authorization is None:
+            return {}
+        try:
+            value = Path(self.authorization).expanduser().read_text(errors="replace").strip()
+        except OSError as error:
+            raise UnreadableSource(f"lacks its authorization-file: {error.strerror}") from None
+        if not (value.isascii() and value.isprintable()):
+            raise UnreadableSource("needs one line of ASCII in its authorization-file")
+        return {"Authorization": value}
+
+
+def plain(text: str) -> str:
+    """Sanitize untrusted text for a terminal."""
+    return "".join(filter(str.isprintable, text[:255]))

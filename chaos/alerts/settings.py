@@ -1,0 +1,34 @@
+"""Where a target file's Prometheus and Alertmanager are."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pydantic import Field, model_validator
+
+from blackstart.options import Strict
+from chaos.playbook.questions import ADDRESS, Url
+
+
+class Server(Strict):
+    """A server that is only read from. Its URL alone will do."""
+
+    url: Url = Field(description="without /api; {address} stands for that of 'node'")
+    node: str | None = Field(default=None, description="the node or role that it runs on, if it has no fixed address")
+    authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
+
+    @model_validator(mode="before")
+    @classmethod
+    def by_url(cls, value: Any) -> Any:
+        return {"url": value} if isinstance(value, str) else value
+
+    @model_validator(mode="after")
+    def has_an_address(self) -> Server:
+        if (ADDRESS in self.url) != (self.node is not None):
+            raise ValueError(f"'node' and {ADDRESS} in the URL go together")
+        return self
+
+
+def or_url(schema: dict[str, Any]) -> None:
+    """Let the JSON Schema of a :class:`Server` accept a bare URL."""
+    schema["anyOf"].append({"type": "string"})

@@ -1,0 +1,2 @@
+route: {receiver: on-call}
+receivers: [{name: on-call}]

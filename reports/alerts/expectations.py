@@ -1,0 +1,113 @@
+"""Grades ``expect.alarms`` and ``expect.quiet`` where they name the user's own alerts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from reports import canaries
+from reports.alerts.grading import MUTED, period_of
+from reports.alerts.reasons import why_silent
+from reports.alerts.selector import is_of_canaries, selector_of
+from reports.alerts.timeline import Watched
+from reports.phrases import seconds, span
+from reports.rundir import AlarmRecord, Expectation, FaultRecord
+from reports.rundir.verdict import AlertRecord
+
+
+def grade(
+    promised: Mapping[str, Any], watched: Watched | None, faults: Sequence[FaultRecord], ended: str
+) -> Iterator[Expectation]:
+    periods = [period_of(fault) for fault in faults if fault.injected_s is not None]
+    for promise in promised.get("alarms") or []:
+        if not is_of_canaries(promise["name"]):
+            named = _Named(promise["name"], watched, periods, ended)
+            yield named.fires(promise.get("within"))
+            if promise.get("clears_within") is not None:
+                yield named.clears(promise["clears_within"])
+    for name in promised.get("quiet") or []:
+        if not is_of_canaries(name):
+            yield _Named(name, watched, periods, ended).stays_quiet()
+
+
+class _Named:
+    """The alerts that a playbook's name selects."""
+
+    def __init__(self, name: str, watched: Watched | None, periods: Sequence[tuple[float, float]], ended: str) -> None:
+        selector = selector_of(name)
+        self._name = name
+        self._ended = ended
+        self._watched = watched or Watched([], has_alertmanager=False)
+        self._injected_s = min((injected_s for injected_s, _ in periods), default=None)
+        self._healed_s = max((healed_s for _, healed_s in periods), default=math.inf)
+        self._rules = [rule for rule in self._watched.rules if selector.may_match(rule.name, rule.labels)]
+        self._alerts = [alert for alert in self._watched.alerts if selector.matches(alert.name, alert.labels)]
+        self._new = [alert for alert in self._alerts if alert.pending_s >= (self._injected_s or 0.0)]
+        self._blind = "Prometheus was never read" if watched is None else ""
+        if gap := self._watched.gap_within():
+            self._blind = gap.text
+
+    def fires(self, within_s: float | None) -> Expectation:
+        firings = _firings(self._new)
+        result = canaries.fired(self._name, within_s, firings, self._injected_s, self._ended, self._blind)
+        if result.result == "ok":
+            muted = [alert.muted for alert in self._new if alert.fired_s is not None]
+            return replace(result, measured=f"{result.measured}, but it {MUTED[muted[0]]}") if all(muted) else result
+        if result.result != "failed":
+            return result
+        if self._blind:
+            return replace(result, result="unknown", why=self._blind)
+        if any(_lasts_beyond(alert, self._injected_s or 0.0) for alert in self._alerts if alert not in self._new):
+            why = "it was active before the first fault, so the run cannot show that the fault raises it"
+            return replace(result, measured="active before", result="unknown", why=why)
+        if firings:
+            return result
+        if self._new:
+            return replace(result, measured="only pending", result="unknown", why=self._why_only_pending())
+        return replace(result, why=f"{result.why}: {self._why_missed()}")
+
+    def _why_only_pending(self) -> str:
+        last = self._new[-1]
+        fire_s = last.would_fire_s or 0.0
+        when = f"{seconds(fire_s - (self._injected_s or 0.0))} after the fault began"
+        advice = "hold the fault with 'until', and a longer 'for'"
+        wait = span(fire_s - last.pending_s)
+        return f"it was only pending: its rule waits {wait}, and would have fired {when}; {advice}"
+
+    def _why_missed(self) -> str:
+        reasons = [why_silent(rule, self._watched, self._injected_s or 0.0, self._healed_s) for rule in self._rules]
+        others = [alert for alert in self._watched.alerts if alert.name == selector_of(self._name).name]
+        if others:
+            labels = ", ".join(f'{label}="{value}"' for label, value in others[-1].labels.items())
+            return f"only other labels were active, such as {{{labels}}}"
+        return max(reasons, key=lambda reason: reason.is_defect).text if reasons else "no rule gives such an alert"
+
+    def clears(self, within_s: float) -> Expectation:
+        by_clearing = sorted(_firings(self._new), key=lambda firing: firing.cleared_s or math.inf)
+        healed_s = self._healed_s if math.isfinite(self._healed_s) else None
+        return canaries.cleared(self._name, within_s, by_clearing, healed_s, self._ended, self._blind)
+
+    def stays_quiet(self) -> Expectation:
+        blind = self._blind
+        for rule in self._rules:
+            if error := self._watched.errors.get(rule.name):
+                blind = f"the rule {rule.name} cannot be evaluated: {error}"
+        if any(alert.cleared_s is None for alert in self._alerts):
+            blind = "it was still pending at the end of the run; lengthen report.after"
+        return canaries.quiet(self._name, _firings(self._alerts), blind)
+
+
+def _lasts_beyond(alert: AlertRecord, moment_s: float) -> bool:
+    return alert.cleared_s is None or alert.cleared_s > moment_s
+
+
+def _firings(alerts: Sequence[AlertRecord]) -> list[AlarmRecord]:
+    """Those that have fired, the earliest first."""
+    firings = []
+    for alert in alerts:
+        if alert.fired_s is not None:
+            firings.append(AlarmRecord(name=alert.name, fired_s=alert.fired_s, cleared_s=alert.cleared_s))
+    return sorted(firings, key=lambda firing: firing.fired_s)

@@ -1,0 +1,137 @@
+"""Compares the user's alerts with the harm of each fault."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+from reports.alerts.harm import HarmMeter
+from reports.alerts.reasons import why_silent
+from reports.alerts.timeline import Watched
+from reports.phrases import counted, listed, seconds, shortened
+from reports.rundir import FaultRecord, Operation
+from reports.rundir.verdict import AlertGrade, AlertRecord, AlertReview, AlertWord, Harm
+
+REQUESTS_MIN: Final = 10
+"""With fewer while a fault is active, the load cannot say that it did no harm."""
+REASONS_MAX: Final = 10
+MUTED: Final = {"silenced": "is silenced", "inhibited": "is inhibited", "undelivered": "did not reach Alertmanager"}
+
+
+def review(watched: Watched, faults: Sequence[FaultRecord], load: Sequence[Operation], start_ns: int) -> AlertReview:
+    periods = {fault.name: period_of(fault) for fault in faults if fault.injected_s is not None}
+    first_s = min((injected_s for injected_s, _ in periods.values()), default=math.inf)
+    meter = HarmMeter(load, start_ns, first_s)
+    grades = []
+    for name, (injected_s, healed_s) in periods.items():
+        # What begins after a fault's heal is still its doing, until the next fault.
+        end_s = min((other_s for other_s, _ in periods.values() if other_s >= healed_s), default=math.inf)
+        grades.append(_Fault(name, injected_s, healed_s, end_s, watched, meter).grade())
+    return AlertReview(
+        rules=len(watched.rules),
+        has_alertmanager=watched.has_alertmanager,
+        faults=grades,
+        before=[alert for alert in watched.alerts if alert.pending_s < first_s and alert.fired_s is not None],
+        unread=[gap.text for gap in watched.gaps],
+    )
+
+
+def period_of(fault: FaultRecord) -> tuple[float, float]:
+    """When a fault that was injected was active."""
+    return fault.injected_s or 0.0, math.inf if fault.healed_s is None else fault.healed_s
+
+
+def names_of(alerts: Sequence[AlertRecord]) -> str:
+    return shortened(list(dict.fromkeys(alert.name for alert in alerts)))
+
+
+class _Fault:
+    def __init__(
+        self, name: str, injected_s: float, healed_s: float, end_s: float, watched: Watched, meter: HarmMeter
+    ) -> None:
+        self._name = name
+        self._injected_s = injected_s
+        self._healed_s = healed_s
+        self._watched = watched
+        self._gap = watched.gap_within(injected_s, end_s)
+        self._harm = meter.harm(injected_s, healed_s, end_s)
+        self._is_measured = len(meter.sent_between(injected_s, healed_s)) >= REQUESTS_MIN
+        self._alerts = [alert for alert in watched.alerts if injected_s <= alert.pending_s < end_s]
+        self._fired = sorted((alert for alert in self._alerts if alert.fired_s is not None), key=_fired_s)
+        self._paged = [alert for alert in self._fired if not alert.muted]
+        self._earlier = [alert for alert in watched.alerts if _is_left_over(alert, injected_s, meter.first_fault_s)]
+
+    def grade(self) -> AlertGrade:
+        began_s = self._harm.began_s
+        word, text = self._without_harm() if began_s is None else self._with_harm(began_s)
+        return AlertGrade(
+            fault=self._name,
+            grade=word,
+            text=text,
+            harm=self._harm,
+            delay_s=_fired_s(self._paged[0]) - began_s if self._paged and began_s is not None else None,
+            alerts=self._alerts,
+            reasons=self._reasons() if word == "missed" else [],
+        )
+
+    def _with_harm(self, began_s: float) -> tuple[AlertWord, str]:
+        harm = _in_words(self._harm)
+        if self._paged:
+            first = self._paged[0]
+            return "alerted", f"{harm}, and {first.name} fired {_after(_fired_s(first) - began_s)} the harm began"
+        if self._gap is not None:
+            return "unknown", f"{harm}, but {self._gap.text}"
+        if self._earlier:
+            return "unknown", f"{harm}, but {names_of(self._earlier)} had not cleared since an earlier fault"
+        if self._fired:
+            why = dict.fromkeys(f"{alert.name} {MUTED[alert.muted]}" for alert in self._fired)
+            return "muted", f"{harm}, and nobody was paged: {shortened(list(why))}"
+        if self._alerts:
+            first = min(self._alerts, key=lambda alert: alert.would_fire_s or 0.0)
+            later = _after((first.would_fire_s or 0.0) - began_s)
+            return "pending", f"{harm}; {first.name} was only pending, and would have fired {later} the harm began"
+        return "missed", f"{harm}, and no alert noticed"
+
+    def _without_harm(self) -> tuple[AlertWord, str]:
+        fired = f"{names_of(self._paged)} fired" if self._paged else "no alert paged"
+        if not self._is_measured:
+            return "unknown", f"{fired}; the load sent too few requests during the fault to measure its harm"
+        if self._paged:
+            return "noise", f"{fired} without harm: {_in_words(self._harm)}"
+        if self._gap is not None:
+            return "unknown", f"there was no harm, but {self._gap.text}"
+        return "quiet", "there was no harm, and no alert paged"
+
+    def _reasons(self) -> list[str]:
+        """Why the rules were silent, those first that could not have fired."""
+        active = {alert.name for alert in self._watched.alerts if _is_active(alert, self._injected_s)}
+        reasons = []
+        for rule in self._watched.rules:
+            if rule.name not in active:
+                reasons.append((rule.name, why_silent(rule, self._watched, self._injected_s, self._healed_s)))
+        reasons.sort(key=lambda named: not named[1].is_defect)
+        return [f"{name}: {reason.text}" for name, reason in reasons[:REASONS_MAX]]
+
+
+def _is_active(alert: AlertRecord, at_s: float) -> bool:
+    return alert.pending_s < at_s and (alert.cleared_s is None or alert.cleared_s > at_s)
+
+
+def _is_left_over(alert: AlertRecord, injected_s: float, first_fault_s: float) -> bool:
+    """Whether an alert that an earlier fault has caused goes on, so that it could not begin again."""
+    return alert.pending_s >= first_fault_s and _is_active(alert, injected_s)
+
+
+def _fired_s(alert: AlertRecord) -> float:
+    return alert.fired_s or 0.0
+
+
+def _after(delay_s: float) -> str:
+    return f"{seconds(delay_s)} after" if delay_s >= 0 else f"{seconds(-delay_s)} before"
+
+
+def _in_words(harm: Harm) -> str:
+    fates = [f"{harm.failed:,} failed"] if harm.failed else []
+    fates += [counted(harm.slow, "was slow", "were slow")] if harm.slow else []
+    return f"of {counted(harm.sent, 'request')}, {listed(fates) or 'none failed or was slow'}"

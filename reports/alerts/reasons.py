@@ -1,0 +1,44 @@
+"""Why a rule has stayed silent during a fault."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from reports.alerts.timeline import Rule, Watched
+from reports.phrases import seconds, span
+
+QUERY_CHARACTERS = 160
+
+
+class Reason(NamedTuple):
+    text: str
+    """It follows the rule's name."""
+    is_defect: bool = False
+    """Whether the rule could not have fired, whatever the harm."""
+
+
+def why_silent(rule: Rule, watched: Watched, injected_s: float, healed_s: float) -> Reason:
+    if error := watched.errors.get(rule.name):
+        return Reason(f"its rule cannot be evaluated: {error}", is_defect=True)
+    series = watched.series.get(rule.name, {})
+    for selector, periods in series.items():
+        gone_s = _gone_s(periods, injected_s, healed_s)
+        if gone_s is not None:
+            what = f"{_cut(selector)} had no series from {seconds(gone_s - injected_s)} into the fault"
+            advice = "a service that is gone exports nothing, so alert on absent() or on up == 0 as well"
+            return Reason(f"{what}, and its rule no value: {advice}", is_defect=True)
+    if missing := [selector for selector, periods in series.items() if not periods]:
+        return Reason(f"{_cut(missing[0])} had no series at any time of the run")
+    if rule.interval_s > healed_s - injected_s:
+        return Reason(f"its rule is evaluated only every {span(rule.interval_s)}, and the fault was shorter")
+    return Reason(f"its condition never held: {_cut(rule.query)}")
+
+
+def _gone_s(periods: Sequence[Sequence[float]], injected_s: float, healed_s: float) -> float | None:
+    """When series that were there at a fault's injection have vanished, if they did before its end."""
+    return next((end_s for begin_s, end_s in periods if begin_s <= injected_s <= end_s < healed_s), None)
+
+
+def _cut(query: str) -> str:
+    return query if len(query) <= QUERY_CHARACTERS else f"{query[:QUERY_CHARACTERS]}..."

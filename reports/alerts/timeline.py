@@ -1,0 +1,115 @@
+"""What a run's timeline says about the user's alerts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+import msgspec
+
+from reports.phrases import seconds
+from reports.rundir import Event
+from reports.rundir.verdict import AlertRecord, Muted
+
+GROUP_WAIT_S: Final = 30.0
+"""Alertmanager's default. An alert that is muted sooner, as by one that arrives just after it, has paged nobody."""
+DELIVERY_S: Final = 10.0
+"""An alert that fires for so long must have reached Alertmanager."""
+
+
+class Rule(msgspec.Struct, frozen=True):
+    name: str
+    labels: dict[str, str]
+    query: str
+    for_s: float
+    interval_s: float
+
+
+class Gap(NamedTuple):
+    begin_s: float
+    end_s: float
+    why: str
+
+    @property
+    def text(self) -> str:
+        return f"from {seconds(self.begin_s)} to {seconds(self.end_s)}, {self.why}"
+
+
+@dataclass
+class Watched:
+    rules: list[Rule]
+    has_alertmanager: bool
+    alerts: list[AlertRecord] = field(default_factory=list)
+    """In the order in which they began."""
+    gaps: list[Gap] = field(default_factory=list)
+    errors: dict[str, str] = field(default_factory=dict)
+    """Why rules could not be evaluated."""
+    series: dict[str, dict[str, list[list[float]]]] = field(default_factory=dict)
+    """For each silent rule and each of its selectors, the periods in which that had series."""
+
+    def gap_within(self, begin_s: float = 0.0, end_s: float = math.inf) -> Gap | None:
+        return next((gap for gap in self.gaps if gap.begin_s < end_s and gap.end_s > begin_s), None)
+
+
+def watched_in(events: Sequence[Event]) -> Watched | None:
+    """None if no Prometheus was watched."""
+    states = {event["state"]: event for event in events if event.get("event") == "alerts"}
+    if "begin" not in states:
+        return None
+    watched = Watched(msgspec.convert(states["begin"]["rules"], list[Rule]), states["begin"]["alertmanager"])
+    for event in events:
+        if event.get("event") == "alerts" and event["state"] == "gap":
+            watched.gaps.append(Gap(event["t"] - event["seconds"], event["t"], event["why"]))
+    if end := states.get("end"):
+        watched.errors, watched.series = end["errors"], end["series"]
+    else:
+        watched.gaps.append(Gap(states["begin"]["t"], events[-1]["t"], "the watch on Prometheus has no recorded end"))
+    end_s = (end or events[-1])["t"]
+    watched.alerts = [_record(story, watched, end_s) for story in _stories(events)]
+    return watched
+
+
+def _stories(events: Iterable[Event]) -> list[list[Event]]:
+    """The events of each alert, from its first state until it is inactive."""
+    stories: list[list[Event]] = []
+    active: dict[object, list[Event]] = {}
+    for event in events:
+        if event.get("event") != "alert":
+            continue
+        key = (event["name"], *sorted(event["labels"].items()))
+        if key not in active:
+            stories.append(active.setdefault(key, []))
+        active[key].append(event)
+        if event["state"] == "inactive":
+            del active[key]
+    return stories
+
+
+def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertRecord:
+    first, last = story[0], story[-1]
+    firing = [event for event in story if event["state"] == "firing"]
+    cleared_s = last["t"] if last["state"] == "inactive" else None
+    return AlertRecord(
+        name=first["name"],
+        labels=first["labels"],
+        pending_s=first["t"],
+        fired_s=firing[0]["t"] if firing else None,
+        cleared_s=cleared_s,
+        would_fire_s=None if firing else first["t"] + first["for_s"],
+        muted=_muted(firing, cleared_s or end_s) if firing and watched.has_alertmanager else "",
+    )
+
+
+def _muted(firing: Sequence[Event], end_s: float) -> Muted:
+    """Why Alertmanager has notified nobody of an alert; empty if it has, or if that is not known."""
+    states = [event["alertmanager"] for event in firing if event["alertmanager"]]
+    if not states:
+        return "undelivered" if end_s - firing[0]["t"] >= DELIVERY_S else ""
+    periods = zip(firing, pairwise([*(event["t"] for event in firing), end_s]), strict=True)
+    if any(event["alertmanager"] == "active" and until - since >= GROUP_WAIT_S for event, (since, until) in periods):
+        return ""
+    muted: Muted = "" if states[-1] == "active" else states[-1]
+    return muted

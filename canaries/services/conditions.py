@@ -45,6 +45,7 @@ class Conditions:
 
     def __init__(self, endpoints: Iterable[Endpoint]) -> None:
         self._alarms: dict[tuple[str, Kind], SwitchedAlarm] = {}
+        self._whys: dict[tuple[str, Kind], str] = {}
         for endpoint in endpoints:
             for kind in _kinds_of(endpoint):
                 self._alarms[endpoint.az, kind] = SwitchedAlarm(
@@ -60,4 +61,8 @@ class Conditions:
         alarm = self._alarms.get((endpoint, kind))
         if alarm is None:
             return []
-        return alarm.switch(bool(why), now_s, why or CLEARED[kind])
+        changes = []
+        before, self._whys[endpoint, kind] = self._whys.get((endpoint, kind)), why
+        if kind == "data-lost" and before and why:  # receivers hear of an alarm only when it fires
+            changes += alarm.switch(False, now_s, "it fires again, for more data")
+        return changes + alarm.switch(bool(why), now_s, why or CLEARED[kind])

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 from blackstart.client import Invocation
@@ -18,7 +19,7 @@ from loadgen.journey import visitor
 from loadgen.journey.answers import Answer
 from loadgen.journey.client import JourneyClient, terms_of
 from loadgen.journey.file import JourneyFile, Request, parse
-from loadgen.journey.proof import Proof, Unproven, send_setup
+from loadgen.journey.proof import GRACE_S, POLL_S, Proof, Unproven, send_setup
 from loadgen.journey.session import SharedLogin
 from loadgen.journey.site import Failed, NotSent, Site
 from loadgen.workloads.journey import Written
@@ -66,6 +67,7 @@ class JourneyStore(Store):
         self._file = parse(orders.text, orders.source, orders.variables)
         journey = self._file.journey
         self._terms = terms_of(orders.source, self._file)
+        self.fingerprint = hashlib.sha256(repr((journey, sorted(orders.variables.items()))).encode()).hexdigest()
         self.within_s = journey.read.within
         self.deletes = bool(journey.delete)
         self.deletes_by_value = not any(request.names() & journey.captured_by_write() for request in journey.delete)
@@ -87,7 +89,8 @@ class JourneyStore(Store):
         site, source = Site(orders), self._orders.source
         failures = self._set_up(site)
         client = JourneyClient({source: self._file}, site, {source: self._setup})
-        proof = Proof(visitor.Visitor(client, self._values), source, self._file)
+        user = visitor.Visitor(client, self._values)
+        proof = Proof(user, source, self._file)
         try:
             proof.run()
         except Unproven as why:
@@ -96,6 +99,18 @@ class JourneyStore(Store):
             proof.clean_up()
             if not self.deletes:
                 self._ledger.count_left(len(proof.written))
+        if self.deletes:
+            self._prove_deleted(user, proof.written[-1])
+
+    def _prove_deleted(self, user: visitor.Visitor, written: Written) -> None:
+        """A deletion without effect would fill the service, and no limit would count that."""
+        deadline = time.monotonic() + self.within_s + GRACE_S
+        with suppress(Failed):  # some applications answer for a deleted item with an error of their own
+            while user.read(written):
+                if time.monotonic() > deadline:
+                    advice = "correct the journey's 'delete', or leave it out and give a limit"
+                    raise Failure("wrong", f"the read still shows {written.value} after its deletion: {advice}")
+                time.sleep(POLL_S)
 
     @property
     def _setup(self) -> dict[str, Any]:

@@ -45,7 +45,8 @@ class Write(msgspec.Struct, kw_only=True):
 class Facts(msgspec.Struct, kw_only=True):
     id: str
     """Keeps this ledger's keys apart from those of other canaries."""
-    is_proved: bool = False
+    proved: str | None = None
+    """The fingerprint of the journey or client that was tried last."""
     setup: dict[str, Any] | None = None
     left: int = 0
     """The writes that stay in the service for good."""
@@ -95,6 +96,11 @@ class Ledger:
         with self.lock:
             self._db.execute("REPLACE INTO writes VALUES (?, ?)", (write.value, msgspec.json.encode(write)))
             self._writes[write.value] = write
+
+    def stop_judging(self, write: Write) -> None:
+        """From now on it does not count if a write is missing."""
+        write.ages_s = []
+        self.save(write)
 
     def remove(self, write: Write) -> None:
         with self.lock:

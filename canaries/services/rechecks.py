@@ -53,10 +53,15 @@ class Rechecks:
         self._turn = threading.Lock()
         self._missing_since: float | None = None
         self._noted_at = -ALARM_S
+        for write in ledger.writes():  # the user may have taken an age away since the last start
+            write.ages_s = [age_s for age_s in write.ages_s if age_s in orders.ages_s]
+            if write.acknowledged is not None and not write.ages_s:
+                write.due = min(write.due, time.time())
 
     @property
     def is_at_limit(self) -> bool:
-        return self._ledger.facts.left >= (self._orders.limit or LEFT_MAX)
+        stuck = sum(write.failures > 0 for write in self._ledger.writes()) if self._store.deletes else 0
+        return self._ledger.facts.left + stuck >= (self._orders.limit or LEFT_MAX)
 
     def must_show(self, write: Write) -> bool:
         """Whether a write is acknowledged, old enough to be visible, and too young to have expired."""
@@ -72,6 +77,7 @@ class Rechecks:
         if not self._turn.acquire(blocking=False):
             return
         try:
+            self._follow_clock()
             due = [write for write in self._ledger.writes() if write.due <= time.time()]
             for write in sorted(due, key=lambda write: write.due):
                 if self._stopping.is_set() or not self._attend_to(write):
@@ -80,6 +86,20 @@ class Rechecks:
         finally:
             self._turn.release()
 
+    def _follow_clock(self) -> None:
+        """After the clock was set back, writes seem younger than they are, and may have expired."""
+        writes, now = self._ledger.writes(), time.time()
+        if not writes or writes[-1].sent < now + RETRY_S:
+            return
+        step_s = writes[-1].sent - now
+        for write in writes:
+            if write.sent > now:
+                write.sent, write.due = write.sent - step_s, write.due - step_s
+                write.acknowledged = write.acknowledged and write.acknowledged - step_s
+            if self._orders.expires_s is not None:
+                write.ages_s = []
+            self._ledger.save(write)
+
     def _attend_to(self, write: Write) -> bool:
         """Returns whether the next one may be tried, which is pointless in an outage."""
         try:
@@ -87,8 +107,7 @@ class Rechecks:
                 return self._recheck(write)
             return self._release(write, is_there=False)
         except Failure as failure:
-            self._retry(write, failure)
-            return False
+            return self._retry(write, failure)
 
     # Reading again.
 
@@ -111,6 +130,8 @@ class Rechecks:
             self._missing_since = None
             if self._store.reads_one_list and self._is_answering(write):
                 self._release(write, is_there=False)  # it may only have dropped off the end of the list
+            elif write.setup != (self._ledger.facts.setup or {}) and self._is_answering(write):
+                self._give_up(write, "it is missing, with all else that was written after an earlier setup")
             return
         # An application that has just started may find its old data only after its new.
         if self._missing_since is None:
@@ -126,10 +147,13 @@ class Rechecks:
         return [*others[-1:], *others[:1]]
 
     def _has_witness(self, write: Write) -> bool:
-        witnesses = self._witnesses(write)
+        """Only a write of the same setup can show that its user and token still work."""
+        others = [other for other in self._ledger.writes() if other.setup == write.setup and other is not write]
+        others = list(filter(self.must_show, others))
         if self._store.reads_one_list:
-            witnesses = [other for other in witnesses if other.sent < write.sent]
-        return any(map(self._is_surely_there, witnesses))
+            # An older one shows that the list reaches back so far.
+            others = [other for other in others if other.sent < write.sent]
+        return any(map(self._is_surely_there, [*others[-1:], *others[:1]]))
 
     def _is_answering(self, write: Write) -> bool:
         """Whether the service shows some other write."""
@@ -166,8 +190,7 @@ class Rechecks:
         """Be done with a write. ``is_there`` if a read has just shown it."""
         store = self._store
         if write.ages_s or is_there:
-            write.ages_s = []
-            self._ledger.save(write)
+            self._ledger.stop_judging(write)
         if store.deletes and not self._delete(write, is_there=is_there):
             return False
         if self.is_at_limit and not store.deletes and write is self._ledger.writes()[-1]:
@@ -198,26 +221,30 @@ class Rechecks:
             self._ledger.count_left(1)
         return True
 
-    def _retry(self, write: Write, failure: Failure) -> None:
+    def _retry(self, write: Write, failure: Failure) -> bool:
+        """Put a write off. Returns whether the service answers for others."""
         write.due = time.time() + RETRY_S
         if failure.outcome == "fail" or not self._is_answering(write):
-            return
+            return False
         write.failures += 1
-        if write.failures < FAILURES_MAX:
-            return
+        if write.failures >= FAILURES_MAX:
+            self._give_up(write, str(failure))
+        return True
+
+    def _give_up(self, write: Write, why: str) -> None:
         self._ledger.remove(write)
         if self._store.deletes:
             self._ledger.count_left(1)
         if time.monotonic() >= self._noted_at + ALARM_S:
             self._noted_at = time.monotonic()
-            text = f"endpoint {self._orders.name}: the write of {moment(write.sent)} is given up: {failure}"
+            text = f"endpoint {self._orders.name}: the write of {moment(write.sent)} is given up: {why}"
             self._recorder.event("note", text=text)
 
     def _report(self) -> None:
         facts, name = self._ledger.facts, self._orders.name
         is_recent = time.time() < facts.loss_found + ALARM_S
         self._recorder.condition(name, "data-lost", facts.loss if is_recent else "")
-        why = f"the canary has left {counted(facts.left, 'write')} in the service, and writes no more; raise its limit"
+        why = "the canary has left as many writes in the service as its limit allows, and writes no more"
         self._recorder.condition(name, "write-limit", why if self.is_at_limit else "")
 
 

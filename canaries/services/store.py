@@ -10,6 +10,8 @@ from canaries.services.ledger import Write
 class Store(ABC):
     """Its requests raise :class:`~canaries.services.probing.Failure`, and may be made from several threads."""
 
+    fingerprint = ""
+    """It changes if reads may no longer show earlier writes, as with another user."""
     within_s = 0.0
     """How long after its acknowledgement a write may be missing."""
     reuses_keys = False

@@ -19,8 +19,8 @@ from canaries.services.store import Store
 
 SAMPLE: Final = 100
 """So many writes at most are held for each age."""
-UNSURE_S: Final = 3600.0
-"""A write without an answer may still take effect, so its key is not used again for so long."""
+UNSURE_S: Final = 900.0
+"""A write without an answer may still take effect, so its key is not used again for so long. TCP gives up by then."""
 UNSURE_MAX: Final = 1000
 """So many of a journey's writes without an answer are remembered, to be deleted if they turn up."""
 

@@ -29,9 +29,14 @@ def entry_of(text: str) -> dict[str, Any] | None:
     if what.lower().startswith(PAGE):
         return entry | {"http": what[len(PAGE) :]}
     scheme, separator, _ = what.partition("://")
-    if separator and scheme in SHIPPED:
-        return entry | {"client": scheme} | _place(what)
-    if separator and scheme in ("http", "https"):
+    if separator and scheme.isalnum():
+        # Before anything that could quote it.
+        if re.search(r"://[^/]*:.*@", what):
+            raise ValueError(f"others can see a command's arguments: give the password in {PASSWORD_VARIABLE}")
+        if scheme in SHIPPED:
+            return entry | {"client": scheme} | _place(what)
+        if scheme not in ("http", "https"):
+            raise ValueError(f"there is no client {scheme}; there are {', '.join(SHIPPED)}")
         return None
     if journey := _JOURNEY.fullmatch(what):
         return entry | {"journey": journey[1], "host": journey[2]}
@@ -42,8 +47,6 @@ def entry_of(text: str) -> dict[str, Any] | None:
 
 def _place(url: str) -> dict[str, Any]:
     parts = urlsplit(url)
-    if parts.password is not None:
-        raise ValueError(f"others can see a command's arguments: give the password in {PASSWORD_VARIABLE}")
     if parts.query:
         raise ValueError("a client takes no query; give its 'settings' in a watch file")
     settings = {"port": parts.port, "user": unquote(parts.username or ""), "database": unquote(parts.path[1:])}

@@ -12,6 +12,7 @@ from blackstart._shared.documents.units import format_duration
 from chaos.actions import Planned
 from chaos.commands.terminal import results
 from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.playbook.actions import held_until
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from reports.phrases import counted
@@ -72,6 +73,11 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         ),
         ("lease", f"{format_duration(playbook.safety.lease)}: faults expire within this time if the controller dies"),
         *(("probe", f"{it.asks()} ({it.name})") for it in playbook.steady_state_hypothesis.probes if it.outside),
+        *(
+            ("held", f"{it.name} ends once {until} fires")
+            for it in plan.actions
+            if (until := held_until(playbook.method[it.number]))
+        ),
         *(("stops if", stop_text(condition)) for condition in playbook.safety.stop_conditions),
     ]
     for name, text in facts:

@@ -36,17 +36,21 @@ class Writers:
             raise InputError(f"these canaries would write:{places}", hint="If they may, add --allow-writes.")
 
     def prepare(self) -> None:
-        """Say where canaries will write, and try each service once in its life. Later, a failure is an outage."""
+        """Say where canaries will write, and try each that is new or has changed. Later, a failure is an outage."""
         for orders in self._writing:
             self._say(f"endpoint {orders.name} gets {orders.what}")
             with self._opened(orders) as (store, ledger):
-                if ledger.facts.is_proved:
+                if ledger.facts.proved == store.fingerprint:
                     continue
                 try:
                     store.prove()
                 except Failure as failure:
                     raise InputError(f"endpoint {orders.name} cannot be watched: {failure}") from None
-                ledger.facts.is_proved = True
+                if ledger.writes():
+                    self._say(f"the journey of {orders.name} has changed, so its earlier writes are no longer checked")
+                for write in ledger.writes():
+                    ledger.stop_judging(write)
+                ledger.facts.proved = store.fingerprint
                 ledger.save_facts()
 
     def say_what_stays(self) -> None:
@@ -93,10 +97,13 @@ class Writers:
 def _delete(store: Store, ledger: Ledger) -> int:
     deleted = 0
     for write in ledger.writes():
-        write.ages_s = []  # first, or a deletion that is cut short would look like a loss
-        ledger.save(write)
         if store.can_find(write) and store.holds(write):
+            ledger.stop_judging(write)  # first, or a deletion that is cut short would look like a loss
             store.delete(write)
+            ledger.remove(write)
             deleted += 1
+    if not deleted and any(write.acknowledged for write in ledger.writes()):
+        raise Failure("wrong", "no read shows any of them, as when a proxy has lost its backend")
+    for write in ledger.writes():
         ledger.remove(write)
     return deleted

@@ -65,7 +65,7 @@ class _Named:
             return replace(result, measured="active before", result="unknown", why=why)
         if firings:
             return result
-        if self._new:
+        if not all(alert.has_lapsed(self._healed_s) for alert in self._new):
             return replace(result, measured="only pending", result="unknown", why=self._why_only_pending())
         return replace(result, why=f"{result.why}: {self._why_missed()}")
 
@@ -80,7 +80,7 @@ class _Named:
     def _why_missed(self) -> str:
         reasons = [why_silent(rule, self._watched, self._injected_s or 0.0, self._healed_s) for rule in self._rules]
         others = [alert for alert in self._watched.alerts if alert.name == selector_of(self._name).name]
-        if others:
+        if others and not self._new:
             labels = ", ".join(f'{label}="{value}"' for label, value in others[-1].labels.items())
             return f"only other labels were active, such as {{{labels}}}"
         return max(reasons, key=lambda reason: reason.is_defect).text if reasons else "no rule gives such an alert"

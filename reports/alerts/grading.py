@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import Final
 
 from reports.alerts.harm import HarmMeter
@@ -32,7 +33,7 @@ def review(watched: Watched, faults: Sequence[FaultRecord], load: Sequence[Opera
         rules=len(watched.rules),
         has_alertmanager=watched.has_alertmanager,
         faults=grades,
-        before=[alert for alert in watched.alerts if alert.pending_s < first_s and alert.fired_s is not None],
+        before=[alert for alert in watched.alerts if alert.fired_s is not None and alert.fired_s < first_s],
         unread=[gap.text for gap in watched.gaps],
     )
 
@@ -58,7 +59,7 @@ class _Fault:
         self._harm = meter.harm(injected_s, healed_s, end_s)
         self._is_measured = len(meter.sent_between(injected_s, healed_s)) >= REQUESTS_MIN
         self._alerts = [alert for alert in watched.alerts if injected_s <= alert.pending_s < end_s]
-        self._fired = sorted((alert for alert in self._alerts if alert.fired_s is not None), key=_fired_s)
+        self._fired = sorted((alert for alert in self._alerts if alert.fired_s is not None), key=attrgetter("paged_s"))
         self._paged = [alert for alert in self._fired if not alert.muted]
         self._earlier = [alert for alert in watched.alerts if _is_left_over(alert, injected_s, meter.first_fault_s)]
 
@@ -70,25 +71,26 @@ class _Fault:
             grade=word,
             text=text,
             harm=self._harm,
-            delay_s=_fired_s(self._paged[0]) - began_s if self._paged and began_s is not None else None,
+            delay_s=self._paged[0].paged_s - began_s if self._paged and began_s is not None else None,
             alerts=self._alerts,
-            reasons=self._reasons() if word == "missed" else [],
+            reasons=self._reasons() if word in ("missed", "muted", "pending") else [],
         )
 
     def _with_harm(self, began_s: float) -> tuple[AlertWord, str]:
         harm = _in_words(self._harm)
         if self._paged:
             first = self._paged[0]
-            return "alerted", f"{harm}, and {first.name} fired {_after(_fired_s(first) - began_s)} the harm began"
+            return "alerted", f"{harm}, and {first.name} fired {_after(first.paged_s - began_s)} the harm began"
         if self._gap is not None:
             return "unknown", f"{harm}, but {self._gap.text}"
         if self._earlier:
-            return "unknown", f"{harm}, but {names_of(self._earlier)} had not cleared since an earlier fault"
+            return "unknown", f"{harm}, but {names_of(self._earlier)} had been active since before this fault"
         if self._fired:
             why = dict.fromkeys(f"{alert.name} {MUTED[alert.muted]}" for alert in self._fired)
             return "muted", f"{harm}, and nobody was paged: {shortened(list(why))}"
-        if self._alerts:
-            first = min(self._alerts, key=lambda alert: alert.would_fire_s or 0.0)
+        end_s = min(self._healed_s, self._harm.ended_s or 0.0)
+        if pending := [alert for alert in self._alerts if not alert.has_lapsed(end_s)]:
+            first = min(pending, key=lambda alert: alert.would_fire_s or 0.0)
             later = _after((first.would_fire_s or 0.0) - began_s)
             return "pending", f"{harm}; {first.name} was only pending, and would have fired {later} the harm began"
         return "missed", f"{harm}, and no alert noticed"
@@ -106,6 +108,7 @@ class _Fault:
     def _reasons(self) -> list[str]:
         """Why the rules were silent, those first that could not have fired."""
         active = {alert.name for alert in self._watched.alerts if _is_active(alert, self._injected_s)}
+        active.update(alert.name for alert in self._alerts if not alert.has_lapsed(self._healed_s))
         reasons = []
         for rule in self._watched.rules:
             if rule.name not in active:
@@ -119,12 +122,13 @@ def _is_active(alert: AlertRecord, at_s: float) -> bool:
 
 
 def _is_left_over(alert: AlertRecord, injected_s: float, first_fault_s: float) -> bool:
-    """Whether an alert that an earlier fault has caused goes on, so that it could not begin again."""
-    return alert.pending_s >= first_fault_s and _is_active(alert, injected_s)
+    """Whether an alert that is already active may or may not be this fault's doing.
 
-
-def _fired_s(alert: AlertRecord) -> float:
-    return alert.fired_s or 0.0
+    That is so if an earlier fault has caused it, or if it was pending without any fault and has fired only since.
+    """
+    if not _is_active(alert, injected_s):
+        return False
+    return alert.pending_s >= first_fault_s or (alert.fired_s or 0.0) >= first_fault_s
 
 
 def _after(delay_s: float) -> str:

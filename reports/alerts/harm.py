@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from reports.metrics import SLOW_S, is_good, percentile
 from reports.rundir import Operation
 from reports.rundir.verdict import Harm
 
 SUFFERERS_MIN: Final = 3
 """Fewer requests that fail or are slow are no harm that anybody should be woken for."""
+SLOW_SHARE: Final = 0.1
+"""Requests that are only slow must be so many. A connection that is made anew delays a few."""
 TIMES_USUAL: Final = 2.0
 """How much slower than the usual 99th percentile is slow, and how much more frequent than usual errors must be."""
 
@@ -25,7 +29,7 @@ class HarmMeter:
         baseline = [operation for operation in load if self._at_s(operation.answered_ns) < first_fault_s]
         usual_s = percentile([_took_s(operation) for operation in baseline if is_good(operation)], 0.99)
         self._slow_s = max(SLOW_S, TIMES_USUAL * (usual_s or 0.0))
-        self._usual_share = sum(map(self._suffers, baseline)) / max(1, len(baseline))
+        self._usually_failing = sum(not is_good(operation) for operation in baseline) / max(1, len(baseline))
 
     def _at_s(self, moment_ns: int) -> float:
         return (moment_ns - self._start_ns) / 1e9
@@ -42,12 +46,18 @@ class HarmMeter:
         bad = list(filter(self._suffers, sent))
         failed = sum(not is_good(operation) for operation in bad)
         times = sorted(self._at_s(operation.intended_ns) for operation in bad)
+        counts = Harm(sent=len(sent), failed=failed, slow=len(bad) - failed)
         # A short outage must not be thinned out by the quiet time after it.
-        while_active = sum(moment < healed_s for moment in times)
-        shares = ((len(bad), len(sent)), (while_active, len(self.sent_between(injected_s, healed_s))))
-        if not any(count >= SUFFERERS_MIN + TIMES_USUAL * self._usual_share * total for count, total in shares):
-            return Harm(sent=len(sent), failed=failed, slow=len(bad) - failed)
-        return Harm(sent=len(sent), failed=failed, slow=len(bad) - failed, began_s=times[0], ended_s=times[-1])
+        if not (self._is_harm(sent) or self._is_harm(self.sent_between(injected_s, healed_s))):
+            return counts
+        return replace(counts, began_s=times[0], ended_s=times[-1])
+
+    def _is_harm(self, requests: Sequence[Operation]) -> bool:
+        failed = sum(not is_good(operation) for operation in requests)
+        if failed >= SUFFERERS_MIN + TIMES_USUAL * self._usually_failing * len(requests):
+            return True
+        share = SLOW_SHARE + TIMES_USUAL * self._usually_failing
+        return sum(map(self._suffers, requests)) >= SUFFERERS_MIN + share * len(requests)
 
 
 def _took_s(operation: Operation) -> float:

@@ -27,7 +27,11 @@ def why_silent(rule: Rule, watched: Watched, injected_s: float, healed_s: float)
         if gone_s is not None:
             what = f"{_cut(selector)} had no series from {seconds(gone_s - injected_s)} into the fault"
             advice = "a service that is gone exports nothing, so alert on absent() or on up == 0 as well"
-            return Reason(f"{what}, and its rule no value: {advice}", is_defect=True)
+            return Reason(f"{what}; {advice}", is_defect=True)
+    for alert in watched.alerts:
+        if alert.name == rule.name and alert.pending_s >= injected_s and alert.has_lapsed(healed_s):
+            held = seconds((alert.cleared_s or 0.0) - alert.pending_s)
+            return Reason(f"its condition held for only {held} at a time, and its rule waits {span(rule.for_s)}")
     if missing := [selector for selector, periods in series.items() if not periods]:
         return Reason(f"{_cut(missing[0])} had no series at any time of the run")
     if rule.interval_s > healed_s - injected_s:

@@ -18,6 +18,7 @@ GROUP_WAIT_S: Final = 30.0
 """Alertmanager's default. An alert that is muted sooner, as by one that arrives just after it, has paged nobody."""
 DELIVERY_S: Final = 10.0
 """An alert that fires for so long must have reached Alertmanager."""
+NOT_MUTED: Final[tuple[Muted, None]] = ("", None)
 
 
 class Rule(msgspec.Struct, frozen=True):
@@ -92,6 +93,7 @@ def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertReco
     first, last = story[0], story[-1]
     firing = [event for event in story if event["state"] == "firing"]
     cleared_s = last["t"] if last["state"] == "inactive" else None
+    muted, unmuted_s = _muted(firing, cleared_s or end_s) if firing and watched.has_alertmanager else NOT_MUTED
     return AlertRecord(
         name=first["name"],
         labels=first["labels"],
@@ -99,17 +101,20 @@ def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertReco
         fired_s=firing[0]["t"] if firing else None,
         cleared_s=cleared_s,
         would_fire_s=None if firing else first["t"] + first["for_s"],
-        muted=_muted(firing, cleared_s or end_s) if firing and watched.has_alertmanager else "",
+        muted=muted,
+        unmuted_s=unmuted_s,
     )
 
 
-def _muted(firing: Sequence[Event], end_s: float) -> Muted:
-    """Why Alertmanager has notified nobody of an alert; empty if it has, or if that is not known."""
-    states = [event["alertmanager"] for event in firing if event["alertmanager"]]
-    if not states:
-        return "undelivered" if end_s - firing[0]["t"] >= DELIVERY_S else ""
-    periods = zip(firing, pairwise([*(event["t"] for event in firing), end_s]), strict=True)
-    if any(event["alertmanager"] == "active" and until - since >= GROUP_WAIT_S for event, (since, until) in periods):
-        return ""
-    muted: Muted = "" if states[-1] == "active" else states[-1]
-    return muted
+def _muted(firing: Sequence[Event], end_s: float) -> tuple[Muted, float | None]:
+    """Why Alertmanager has notified nobody of an alert; or, if it has after a delay, from when on."""
+    seen = [event for event in firing if event["alertmanager"]]
+    if not seen:
+        return ("undelivered", None) if end_s - firing[0]["t"] >= DELIVERY_S else NOT_MUTED
+    muted = [event["alertmanager"] for event in seen if event["alertmanager"] != "active"]
+    if not muted:
+        return NOT_MUTED
+    for event, (since_s, until_s) in zip(seen, pairwise([*(event["t"] for event in seen), end_s]), strict=True):
+        if event["alertmanager"] == "active" and until_s - since_s >= GROUP_WAIT_S:
+            return "", None if event is seen[0] else since_s
+    return muted[-1], None

@@ -95,7 +95,7 @@ def _row(alert: AlertRecord, axis: _Axis) -> Row:
         bars.append(axis.bar("pending", alert.pending_s, alert.fired_s))
     parts = [
         f"fired at {at(alert.fired_s)}",
-        "did not clear" if alert.cleared_s is None else f"cleared at {at(alert.cleared_s)}",
+        "still firing at the end of the run" if alert.cleared_s is None else f"cleared at {at(alert.cleared_s)}",
     ]
     if alert.muted:
         parts.append(MUTED[alert.muted])

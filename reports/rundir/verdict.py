@@ -204,6 +204,19 @@ class AlertRecord(msgspec.Struct, kw_only=True, frozen=True):
     cleared_s: float | None = None
     would_fire_s: float | None = None
     muted: Muted = ""
+    unmuted_s: float | None = None
+    """When Alertmanager let it through, if it was muted at first."""
+
+    @property
+    def paged_s(self) -> float:
+        """Of one that has fired: when somebody could first be notified."""
+        return self.unmuted_s or self.fired_s or 0.0
+
+    def has_lapsed(self, end_s: float) -> bool:
+        """Whether it stopped being pending before ``end_s``, by when it had time to fire."""
+        if self.would_fire_s is None or self.cleared_s is None:
+            return False
+        return max(self.cleared_s, self.would_fire_s) < end_s
 
 
 class Harm(msgspec.Struct, kw_only=True, frozen=True):
@@ -219,9 +232,9 @@ class Harm(msgspec.Struct, kw_only=True, frozen=True):
 class AlertGrade(msgspec.Struct, kw_only=True, frozen=True):
     """How the user's alerts did in one fault.
 
-    With harm: ``alerted``, ``delay_s`` after it began; only ``muted`` or ``pending`` alerts; or ``missed``, with the
-    ``reasons`` why rules were silent. Without harm: ``noise`` or ``quiet``. ``unknown``: the load or Prometheus says
-    too little.
+    With harm: ``alerted``, ``delay_s`` after it began; only ``muted`` or ``pending`` alerts; or ``missed``. Unless it
+    is the first, ``reasons`` says why rules were silent. Without harm: ``noise`` or ``quiet``.
+    ``unknown``: the load or Prometheus says too little.
     """
 
     fault: str

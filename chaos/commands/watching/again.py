@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import replace
@@ -32,7 +33,7 @@ def command_of(context: typer.Context, cluster: str | None) -> str:
         if option.name in ONCE or value is None or str(value) == str(option.default):
             continue
         if option.name == "endpoint":
-            words += [word for url in value for word in (option.opts[0], url.partition("?")[0])]
+            words += [word for url in value for word in (option.opts[0], re.sub(r"\?.*", "?QUERY", url))]
         else:
             words += [option.opts[0]] if value is True else [option.opts[0], str(value)]
     return f"cd {shlex.quote(str(Path.cwd()))} && {shlex.join(words)}"

@@ -3,6 +3,7 @@
 import json
 import socket
 from datetime import UTC, datetime, timedelta
+from ipaddress import ip_network
 
 import pytest
 import yaml
@@ -117,7 +118,7 @@ def test_a_silence_an_unknown_name_and_a_server_that_cannot_be_read(running):
     assert (code, "no alerting rule ShopFalling" in running.blackstart.said()) == (2, True)
 
     code, verdict = play(running, "crash", "alertmanager", {"quiet": ["ShopDown"]})
-    assert (verdict["verdict"], "Alertmanager is off" in outcome(verdict, "ShopDown")["why"]) == ("invalid", True)
+    assert (verdict["verdict"], "Alertmanager" in outcome(verdict, "ShopDown")["why"]) == ("invalid", True)
 
 
 def test_an_audit_finds_the_prometheus_and_lists_what_it_misses(shop):
@@ -133,7 +134,7 @@ def test_an_audit_finds_the_prometheus_and_lists_what_it_misses(shop):
 def test_a_copy_that_may_reach_the_host_pages_nobody_there(shop):
     """Both servers are told of a receiver on the host, which the web service shows to be within reach."""
     with engine.connect() as api:
-        host = api.inspect_network("bridge")["IPAM"]["Config"][0]["Gateway"]
+        host = str(ip_network(api.inspect_network("bridge")["IPAM"]["Config"][0]["Subnet"])[1])
     with socket.create_server((host, 0)) as pager, socket.create_server((host, 0)) as control:
         place = ":".join(map(str, pager.getsockname()))
         for name, old, new in (

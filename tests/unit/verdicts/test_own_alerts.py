@@ -57,6 +57,7 @@ def load(fails=lambda at_s: False, took_s=lambda at_s: 0.01):
 
 OUTAGE = load(fails=lambda at_s: 12 <= at_s < 30)
 FIRES = (alert(14, "pending"), alert(17, "firing"), alert(35, "inactive"))
+LAPSES = (alert(14, "pending") | {"for_s": 8}, alert(17, "inactive"))
 
 
 @pytest.mark.parametrize(
@@ -67,6 +68,8 @@ FIRES = (alert(14, "pending"), alert(17, "firing"), alert(35, "inactive"))
         (FIRES, load(), "noise"),
         (FIRES, load(took_s=lambda at_s: 1), "noise"),
         (FIRES, load(fails=lambda at_s: at_s * 10 % 10 == 0), "noise"),
+        (FIRES, load(took_s=lambda at_s: 0.5 if 10 <= at_s < 11 else 0.01), "noise"),
+        (FIRES, load(fails=lambda at_s: 10 <= at_s < 11), "alerted"),
         (FIRES, [], "unknown"),
         ((), OUTAGE, "missed"),
         ((), load(), "quiet"),
@@ -80,6 +83,9 @@ FIRES = (alert(14, "pending"), alert(17, "firing"), alert(35, "inactive"))
         ((alert(17, "firing"), alert(18, "firing", "inhibited")), OUTAGE, "muted"),
         ((alert(17, "firing"), alert(55, "firing", "silenced")), OUTAGE, "alerted"),
         ((alert(17, "firing", ""),), OUTAGE, "muted"),
+        ((alert(17, "firing", "inhibited"), alert(34, "firing"), alert(35, "inactive")), OUTAGE, "muted"),
+        (LAPSES, OUTAGE, "missed"),
+        ((alert(8, "pending"), alert(17, "firing")), OUTAGE, "unknown"),
         ((alert(17, "firing", "silenced"),), load(), "quiet"),
     ],
 )
@@ -92,6 +98,8 @@ def test_the_times_of_a_grade_and_what_was_firing_before():
     (grade,) = found.faults
     assert (grade.harm.began_s, grade.delay_s, [alert.cleared_s for alert in grade.alerts]) == (12, 5, [35])
     assert [alert.labels for alert in found.before] == [{"job": "old"}]
+    (late,) = review(watched(alert(17, "firing", "silenced"), alert(25, "firing")), [FAULT], OUTAGE, 0).faults
+    assert late.delay_s == 13
     (pending,) = review(watched(alert(14, "pending")), [FAULT], OUTAGE, 0).faults
     assert "would have fired 302.0 s after the harm began" in pending.text
 
@@ -114,6 +122,7 @@ def test_an_alert_that_an_earlier_fault_has_left_on_is_neither_praised_nor_blame
         (watched(errors={"Down": "many-to-many"}), "failed", "cannot be evaluated: many-to-many"),
         (watched(alert(17, "firing", job="other")), "failed", 'only other labels were active, such as {job="other"}'),
         (watched(alert(14, "pending")), "unknown", "would have fired 304.0 s after the fault began"),
+        (watched(*LAPSES), "failed", "held for only 3.0 s at a time"),
         (watched(alert(1, "firing")), "unknown", "active before the first fault"),
         (watched(gap(20)), "unknown", "HTTP 503"),
         (watched(gap(20), alert(45, "firing")), "unknown", "HTTP 503"),

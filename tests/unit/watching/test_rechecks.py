@@ -201,6 +201,43 @@ def test_a_list_that_shows_only_the_latest_is_no_loss_but_a_hole_in_it_is(world)
     assert "(5 of" in world.said()[0]
 
 
+def test_a_loss_at_the_end_of_a_short_list_is_found(world):
+    world.service.reads_one_list = world.service.deletes_by_value = True
+    world.service.hides = lambda write: write.details["id"] < world.service.next_id - 150
+    world.play(400)
+    for key in range(395, 399):
+        del world.service.rows[key]
+    world.play(70)
+    assert "(4 of" in world.said()[0]
+
+
+def test_an_age_that_is_taken_away_is_no_longer_checked(world):
+    world.play(100)
+    world.start(ages_s=(60.0,))
+    world.service.hides = lambda write: world.now > write.sent + 600
+    world.play(100, interval_s=60)
+    assert not world.said()
+
+
+def test_a_clock_that_is_set_back_does_not_make_expired_data_young(world):
+    world.start(expires_s=100.0, ages_s=(60.0,))
+    world.play(100)
+    world.now -= 3600
+    world.service.rows.clear()
+    world.play(80, interval_s=50)
+    assert not world.said()
+
+
+def test_writes_of_a_user_who_is_gone_are_given_up_with_a_note(world):
+    world.play(100)
+    for write in world.ledger.writes():
+        write.setup = {"token": "expired"}
+    world.service.hides = lambda write: bool(write.setup)
+    world.play(100)
+    notes = [line["text"] for line in world.lines if isinstance(line, dict) and line["event"] == "note"]
+    assert (world.said(), len(notes)) == ([], 1)
+
+
 def test_the_limit_holds_across_restarts_and_reads_go_on(world):
     world.service.deletes = False
     for _ in range(3):
@@ -217,7 +254,7 @@ def test_writes_that_cannot_be_deleted_count_against_the_limit(world):
     world.service.refuses_deletions = True
     world.play(1000)
     assert world.said("write-limit")
-    assert len(world.service.rows) < 400
+    assert len(world.service.rows) < 80
 
 
 @pytest.mark.parametrize("seed", range(5))

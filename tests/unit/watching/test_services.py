@@ -1,6 +1,7 @@
 """URLs, journeys and clients as endpoints: how they are named, what is refused, and what a URL's answer must be."""
 
 import threading
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from types import SimpleNamespace
 
@@ -8,8 +9,9 @@ import pytest
 import yaml
 
 from blackstart._shared.documents.problems import DocumentError
-from blackstart.errors import InputError
+from blackstart.errors import InputError, PlatformError
 from canaries.alarm_board import AlarmBoard
+from canaries.services.conditions import Conditions
 from canaries.services.ledger import DIRECTORY
 from canaries.services.page import PageCanary
 from canaries.services.probing import Recorder
@@ -39,6 +41,9 @@ class Handler(BaseHTTPRequestHandler):
         if self.path == "/hang":
             self.server.over.wait()
             return
+        if self.path.startswith("/kept/"):
+            self.answer_for_notes()
+            return
         redirects = {"/old": "/", "/loop": "/loop", "/away": "http://127.0.0.2:9/"}
         status = 302 if self.path in redirects else int(self.path[1:]) if self.path[1:].isdigit() else 200
         self.send_response_only(status)
@@ -46,7 +51,17 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(f"hello {self.headers['X-Token']} {self.path}".encode())
 
-    do_PUT = do_POST = do_GET
+    do_PUT = do_DELETE = do_GET
+
+    def answer_for_notes(self):
+        notes = self.server.notes
+        if self.command == "PUT":
+            notes[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response_only(200 if self.path in notes else 404)
+        if self.command == "DELETE" and self.server.deletes:
+            del notes[self.path]
+        self.end_headers()
+        self.wfile.write(notes.get(self.path, b""))
 
 
 @pytest.fixture
@@ -55,7 +70,8 @@ def serve():
 
     def start(tls=None):
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        server.over = threading.Event()
+        server.over, server.notes, server.deletes = threading.Event(), {}, True
+        start.server = server
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
@@ -152,6 +168,9 @@ def test_the_forms_of_an_argument(watch, argument, name, url, steps):
     ("argument", "problem"),
     [
         ("postgresql://me:sesame@db.example", "give the password in BLACKSTART_CLIENT_PASSWORD"),
+        ("postgresql://me:sesame/x@db.example", "give the password in"),
+        ("rediss://:sesame@db.example", "give the password in"),
+        ("rediss://db.example", "there is no client rediss"),
         ("get:https://me:sesame@shop.example", "credentials go into a header"),
         ("keep.yaml@http://shop.example", "has no 'delete'"),
         ("a b=get:http://shop.example", "is not a valid name"),
@@ -203,6 +222,61 @@ def test_writing_needs_consent_and_a_journey_that_can_fail(serve, watch, tmp_pat
         writers.require_consent(allowed=False)
     with pytest.raises(InputError, match="shows a value that was never written"):
         writers.prepare()
+
+
+@pytest.fixture
+def notes(serve, watch, tmp_path):
+    """Gives the writers of a journey on an application that keeps notes, with that journey's orders."""
+    url = serve()
+
+    def writers(headers=""):
+        (tmp_path / "kept.yaml").write_text(headers + (JOURNEY + DELETE).replace("/notes/", "/kept/"))
+        (orders,) = watch({"journey": "kept.yaml", "host": url}).services
+        return Writers([orders], tmp_path, print), partial(store_of, orders, tmp_path / DIRECTORY, 5.0)
+
+    return writers
+
+
+def hold_a_write(opened):
+    with opened() as (store, ledger):
+        write = store.new_write()
+        store.write(write)
+        write.acknowledged, write.ages_s = 1.0, [60.0]
+        ledger.save(write)
+
+
+def test_a_deletion_without_effect_is_refused(notes, serve, monkeypatch):
+    monkeypatch.setattr("canaries.services.journey_store.GRACE_S", 0.0)
+    serve.server.deletes = False
+    with pytest.raises(InputError, match="after its deletion"):
+        notes()[0].prepare()
+
+
+@pytest.mark.parametrize(("headers", "ages_s"), [("# a comment\n", [60.0]), ("headers: {User: other}\n", [])])
+def test_the_writes_of_a_journey_that_has_changed_are_not_judged(notes, headers, ages_s):
+    writers, opened = notes()
+    writers.prepare()
+    hold_a_write(opened)
+    notes(headers)[0].prepare()
+    with opened() as (_, ledger):
+        assert [write.ages_s for write in ledger.writes()] == [ages_s]
+
+
+def test_writes_are_not_forgotten_while_the_service_shows_none(notes, serve):
+    writers, opened = notes()
+    hold_a_write(opened)
+    kept, serve.server.notes = serve.server.notes, {}
+    with pytest.raises(PlatformError, match="1 write is left"):
+        writers.delete_all()
+    serve.server.notes = kept
+    writers.delete_all()
+    assert not kept
+
+
+def test_each_further_loss_fires_again(notes, watch):
+    conditions = Conditions(watch({"name": "db", "client": "redis", "host": "db.example"}).endpoints)
+    states = [[change.state for change in conditions.report("db", "data-lost", why, 0.0)] for why in ("", "a", "b", "")]
+    assert states == [[], ["fired"], ["cleared", "fired"], ["cleared"]]
 
 
 def test_a_client_reuses_only_keys_that_it_is_done_with_and_shares_no_ledger(watch, tmp_path):

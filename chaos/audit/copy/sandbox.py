@@ -47,6 +47,7 @@ COPY_S = 1800.0
 START_S = 300.0
 PROGRESS_S = 20.0
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
+SKIP_IT = "If the application runs without it, leave it out: --skip"
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
 
 
@@ -167,7 +168,7 @@ class Sandbox:
                 continue
             self.say(f"building {name}")
             if why := self._compose(document, "build", "--force-rm", name):
-                raise InputError(f"{name} cannot be built", hint=why)
+                raise InputError(f"{name} cannot be built", hint=f"{why}\n{SKIP_IT} {name}")
         images = {}
         for name in self.project.services:
             image = self._copy.image_of(name)
@@ -176,7 +177,10 @@ class Sandbox:
             except docker.errors.NotFound:
                 self.say(f"pulling {image}")
                 if why := self._compose(document, "pull", name):
-                    raise InputError(f"{name}: the image {image} is not here, and cannot be pulled", hint=why) from None
+                    hint = f"{why}\n{SKIP_IT} {name}"
+                    raise InputError(
+                        f"{name}: the image {image} is not here, and cannot be pulled", hint=hint
+                    ) from None
             images[name] = self.api.inspect_image(image)
         return images
 

@@ -215,7 +215,7 @@ class Analysis:
                 suspect = f"down:{name}" if name == cause else f"down:{name}:after:{cause}"
                 self._suspect_lasting(suspect, f"{name} is still down", [name], f": {self.seen.down[name]}")
             return
-        last_requests = {name: route.tail for name, route in self._routes.items()}
+        last_requests = {name: route.tail for name, route in self._routes.items() if not route.is_starved()}
         if self.experiment.writes:
             # Some errors come with so many writes. Whether all requests recover is the question of the plain fault.
             last_requests = {name: tail for name, tail in last_requests.items() if len(errors_of(tail)) == len(tail)}

@@ -9,6 +9,7 @@ from statistics import median, mode
 from typing import NamedTuple
 
 from chaos.audit.model import Link
+from loadgen.custom.recorder import UNANSWERED
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, whole_percent
 from reports.rundir import CheckResult
@@ -197,7 +198,14 @@ class Route:
 
     def is_overloaded(self) -> bool:
         """Whether the route was still slow at the end."""
+        if self.is_starved():
+            return True
         return bool(self.tail) and median(request.took_s for request in self.tail) > slow_above_s(self._usual_s)
+
+    def is_starved(self) -> bool:
+        """Whether, on a busy host, some of its last requests ran into the time limit while the others succeeded."""
+        errors = errors_of(self.tail)
+        return self._seen.busy_host and set(errors) == {UNANSWERED} and len(errors) < len(self.tail)
 
     def last_seen_failing(self) -> bool:
         """Whether its last request failed, too early to say that the route does not recover."""

@@ -20,6 +20,8 @@ from reports.audit.render import notes, publish
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 
+SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3 else OK)) for at in range(72)]})
+
 
 @pytest.mark.parametrize(
     ("experiment", "evidence", "effect", "suspects"),
@@ -71,6 +73,9 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (PAUSE, [seen(during=None)] * 3, "invalid"),
         (PAUSE, [seen(after=None)] * 3, "invalid"),
         (PAUSE, [seen(after=SLOW, busy_host=True)] * 3, "invalid"),
+        (CRASH, [replace(SOME_TIME_OUT, busy_host=True)] * 3, "invalid"),
+        (CRASH, [SOME_TIME_OUT], "failed"),
+        (CRASH, [seen(ERROR, HANG, busy_host=True)], "failed"),
         (CUT_POWER, [seen()] * 3, "invalid"),
     ],
 )

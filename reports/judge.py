@@ -183,6 +183,8 @@ def _explanation(verdict: Verdict, busy: str) -> list[str]:
     why = [*verdict.why, *wording.details(verdict)]
     why += [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
     why += [f"{check.name}: {check.why}" for check in verdict.checks if check.models and check.result == "ok"]
+    quiet = [promise for promise in verdict.expect if promise.result == "ok" and promise.name.endswith("stays quiet")]
+    why += [f"{promise.name}, but {promise.why}." for promise in quiet if promise.why]
     if busy:
         why.append(f"Latency and availability may have suffered from the host: {busy}.")
     return why

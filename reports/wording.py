@@ -115,7 +115,13 @@ def proved(verdict: Verdict) -> dict[str, str]:
         clauses["replicas_agree"] = "the replicas ended identical"
     held = [result.name for result in verdict.expect if result.result == "ok"]
     probes = [name for name in held if name.startswith(STEADY_STATE)]
-    others = [name for name in held if name not in probes]
+    alarms = {result.name: alarm_named_in(result) for result in verdict.expect if result.name.startswith("alarm ")}
+    of_alarms = [name for name in held if name in alarms]
+    others = [name for name in held if name not in (*probes, *of_alarms)]
+    names = list(dict.fromkeys(alarms[name] for name in of_alarms))
+    clauses |= dict.fromkeys(
+        of_alarms, f"the {'alarm' if len(names) == 1 else 'alarms'} {shortened(names)} behaved as expected"
+    )
     clauses |= dict.fromkeys(probes, _probes_held(probes))
     clauses |= dict.fromkeys(others, agreeing(shortened(others), "was as expected"))
     return clauses

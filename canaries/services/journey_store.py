@@ -79,6 +79,7 @@ class JourneyStore(Store):
         self._lock = threading.Lock()
         self._idle: list[_User] = []
         self._login = SharedLogin()
+        self._notes: list[str] = []
         self._refusals = 0
         self._set_up_at = -SETUP_AGAIN_S
 
@@ -127,6 +128,11 @@ class JourneyStore(Store):
         self._login = SharedLogin()
         return failures
 
+    def take_notes(self) -> list[str]:
+        with self._lock:
+            notes, self._notes = self._notes, []
+        return notes
+
     def new_write(self) -> Write:
         return Write(value=self._values.new_value())
 
@@ -134,6 +140,7 @@ class JourneyStore(Store):
         if self._needs_setup():
             with self._user(self._setup) as user:
                 self._set_up(user.site)
+            self._notes.append(f"{REFUSALS_MAX} writes in a row were refused, so the journey's setup was sent again")
         write.setup = self._setup
         try:
             write.details = self._invoke("write", write)

@@ -23,6 +23,10 @@ class Store(ABC):
     """Whether all writes are looked for in one list, which may show only the latest."""
     reads_consume = False
 
+    def take_notes(self) -> list[str]:
+        """What it has done by itself since the last call, and the user should know."""
+        return []
+
     @abstractmethod
     def prove(self) -> None:
         """Show that the service takes a write, and that a read can tell whether it is there."""

@@ -65,6 +65,8 @@ class WritingCanary:
 
     def round(self) -> None:
         write = self._write()
+        for note in self._store.take_notes():
+            self._recorder.event("note", text=f"{self._endpoint.az}: {note}")
         if self._store.within_s or (write is None and not self._store.reads_consume):
             write = self._newest_readable()
         if write is not None and not self._stopping.is_set():

@@ -39,7 +39,9 @@ def _web_url(text: str) -> str:
     try:
         origin_of(text)
     except ValueError:
-        raise ValueError("write a URL such as https://HOST/PATH; credentials go into a header") from None
+        raise ValueError(
+            "write a URL such as https://HOST/PATH, with its scheme; credentials go into a header"
+        ) from None
     return text
 
 

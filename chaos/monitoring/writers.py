@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from blackstart.client import BadClient
-from blackstart.errors import InputError, PlatformError
+from blackstart.errors import Deviation, InputError
 from canaries.services.ledger import DIRECTORY, Ledger
 from canaries.services.orders import ClientOrders, JourneyOrders, Page, Service, ServiceOrders
 from canaries.services.probing import Failure
@@ -61,7 +61,7 @@ class Writers:
                     self._say(f"{stay} at {orders.name}, to be read after the next start; --delete-writes deletes them")
 
     def delete_all(self) -> None:
-        """Delete what the ledgers of journeys have, if a read still shows it. Raises :class:`PlatformError`."""
+        """Delete what the ledgers of journeys have, if a read still shows it. Raises :class:`Deviation`."""
         if not self._journeys():
             raise InputError("--delete-writes is for journeys", hint="Give the same --watch or --endpoint, and --out.")
         for orders in self._journeys():
@@ -69,11 +69,14 @@ class Writers:
                 if not store.deletes:
                     self._say(f"nothing is deleted at {orders.name}: its journey has no 'delete'")
                     continue
+                if ledger.facts.proved is None and not ledger.writes():
+                    hint = "Use the directory, --out, name and host with which the canaries ran."
+                    raise InputError(f"{self._ledgers} has no record of endpoint {orders.name}", hint=hint)
                 try:
                     deleted = _delete(store, ledger)
                 except Failure as failure:
                     left = counted(len(ledger.writes()), "write is", "writes are")
-                    raise PlatformError(f"{left} left at {orders.name}: {failure}", hint="Try again.") from None
+                    raise Deviation(f"{left} left at {orders.name}: {failure}", hint="Try again.") from None
                 self._say(f"{counted(deleted, 'write was', 'writes were')} deleted at {orders.name}")
 
     def _journeys(self) -> list[JourneyOrders]:
@@ -85,7 +88,7 @@ class Writers:
             with store_of(orders, self._ledgers, PATIENCE_S) as opened:
                 yield opened
         except BlockingIOError:
-            hint = "End them first, or use another --out."
+            hint = "End them first. Further canaries for it need an --out of their own."
             raise InputError(f"other canaries are writing to endpoint {orders.name}", hint=hint) from None
         except (BadClient, ImportError, SyntaxError, FileNotFoundError) as error:
             raise InputError(f"endpoint {orders.name}: {error}") from None

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from reports import canaries
 from reports.alerts.grading import MUTED, period_of
-from reports.alerts.reasons import why_silent
+from reports.alerts.reasons import never_present, why_silent
 from reports.alerts.selector import is_of_canaries, selector_of
 from reports.alerts.timeline import Watched
 from reports.phrases import seconds, span
@@ -79,11 +79,17 @@ class _Named:
 
     def _why_missed(self) -> str:
         reasons = [why_silent(rule, self._watched, self._injected_s or 0.0, self._healed_s) for rule in self._rules]
-        others = [alert for alert in self._watched.alerts if alert.name == selector_of(self._name).name]
-        if others and not self._new:
-            labels = ", ".join(f'{label}="{value}"' for label, value in others[-1].labels.items())
-            return f"only other labels were active, such as {{{labels}}}"
+        if not self._new and (others := self._only_other_labels()):
+            return others
         return max(reasons, key=lambda reason: reason.is_defect).text if reasons else "no rule gives such an alert"
+
+    def _only_other_labels(self) -> str:
+        namesakes = [alert for alert in self._watched.alerts if alert.name == selector_of(self._name).name]
+        others = [alert for alert in namesakes if alert not in self._alerts]
+        if not others:
+            return ""
+        labels = ", ".join(f'{label}="{value}"' for label, value in others[-1].labels.items())
+        return f"only other labels were active, such as {{{labels}}}"
 
     def clears(self, within_s: float) -> Expectation:
         by_clearing = sorted(_firings(self._new), key=lambda firing: firing.cleared_s or math.inf)
@@ -97,7 +103,15 @@ class _Named:
                 blind = f"the rule {rule.name} cannot be evaluated: {error}"
         if any(alert.cleared_s is None for alert in self._alerts):
             blind = "it was still pending at the end of the run; lengthen report.after"
-        return canaries.quiet(self._name, _firings(self._alerts), blind)
+        result = canaries.quiet(self._name, _firings(self._alerts), blind)
+        return replace(result, why=self._doubt_about_quiet()) if result.result == "ok" else result
+
+    def _doubt_about_quiet(self) -> str:
+        """What suggests that it could not have fired. That is no proof: a counter may appear with its first error."""
+        for rule in self._rules:
+            if absent := never_present(rule, self._watched):
+                return absent
+        return self._only_other_labels()
 
 
 def _lasts_beyond(alert: AlertRecord, moment_s: float) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -26,17 +27,31 @@ def why_silent(rule: Rule, watched: Watched, injected_s: float, healed_s: float)
         gone_s = _gone_s(periods, injected_s, healed_s)
         if gone_s is not None:
             what = f"{_cut(selector)} had no series from {seconds(gone_s - injected_s)} into the fault"
-            advice = "a service that is gone exports nothing, so alert on absent() or on up == 0 as well"
-            return Reason(f"{what}; {advice}", is_defect=True)
+            return Reason(f"{what}; a service that is gone exports nothing, {_remedy(watched)}", is_defect=True)
     for alert in watched.alerts:
         if alert.name == rule.name and alert.pending_s >= injected_s and alert.has_lapsed(healed_s):
             held = seconds((alert.cleared_s or 0.0) - alert.pending_s)
             return Reason(f"its condition held for only {held} at a time, and its rule waits {span(rule.for_s)}")
-    if missing := [selector for selector, periods in series.items() if not periods]:
-        return Reason(f"{_cut(missing[0])} had no series at any time of the run")
+    if absent := never_present(rule, watched):
+        return Reason(absent)
     if rule.interval_s > healed_s - injected_s:
         return Reason(f"its rule is evaluated only every {span(rule.interval_s)}, and the fault was shorter")
     return Reason(f"its condition never held: {_cut(rule.query)}")
+
+
+def never_present(rule: Rule, watched: Watched) -> str:
+    """A sentence if a selector of the rule had no series throughout the run."""
+    for selector, periods in watched.series.get(rule.name, {}).items():
+        if not periods:
+            return f"{_cut(selector)} had no series at any time of the run"
+    return ""
+
+
+def _remedy(watched: Watched) -> str:
+    for rule in watched.rules:
+        if re.search(r"\bup\b|\babsent", rule.query):
+            return f"which only a rule on absent() or on up == 0 notices, such as your {rule.name}"
+    return "so alert on absent() or on up == 0 as well"
 
 
 def _gone_s(periods: Sequence[Sequence[float]], injected_s: float, healed_s: float) -> float | None:

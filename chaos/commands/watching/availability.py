@@ -73,6 +73,12 @@ def refusal_lines(window: Window | None, each: str, errors: Mapping[str, str]) -
     ]
 
 
+def error_lines(window: Window, services: Collection[str], errors: Mapping[str, str]) -> list[str]:
+    """The last error of each service that has failed in a window."""
+    failing = [name for name in sorted(errors) if name in services and window.of_zone(name) not in (None, 1)]
+    return [f"endpoint {name}: the last error: {errors[name]}" for name in failing[:ROWS_MAX]]
+
+
 def source_line(reading: SourceReading) -> str:
     it = reading.requests
     if reading.problem or not it.total:

@@ -15,6 +15,7 @@ from rich.text import Text
 
 from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
+from canaries.series import COARSE_S, block_of
 from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
 from chaos.commands.terminal import results
 from reports.phrases import percent
@@ -30,7 +31,10 @@ ByOption = Annotated[
         show_default="endpoint",
     ),
 ]
-LastOption = Annotated[str | None, typer.Option(help="For --show: how far back, such as 1h.", show_default="all")]
+LastOption = Annotated[
+    str | None,
+    typer.Option(help="For --show: how far back, such as 1h; rounded up to five minutes.", show_default="all"),
+]
 
 
 def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_json: bool) -> None:
@@ -49,12 +53,18 @@ def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_
     elif not parts:
         print(f"no data: no window with requests has ended {f'in the last {last}' if last else 'yet'}")
     else:
-        print(f"{store.parents[1]}, {f'the last {last}' if last else 'all that is kept'}")
+        print(f"{store.parents[1]}, {_period(last, since) if last else 'all that is kept'}")
         print("mean over the time watched, and the worst five minutes; only server errors cost availability")
+        print("at a URL, a journey or a client, anything but the expected answer counts as a server error")
         # As wide as it needs: a name or a figure that is cut short misleads.
         people = results()
         people.width = 1000
         people.print(_table(parts, names))
+
+
+def _period(last: str, since_wall: float) -> str:
+    begin = time.strftime("%Y-%m-%d %H:%M", time.localtime(block_of(since_wall) - COARSE_S))
+    return f"the last {last}, in whole windows of five minutes: since {begin}"
 
 
 def _store_of(run: str, out: Path) -> Path:

@@ -35,6 +35,7 @@ from chaos.commands.watching.availability import (
     LONG_S,
     ROWS_MAX,
     budget_line,
+    error_lines,
     line,
     phases_table,
     picture,
@@ -201,7 +202,8 @@ class CanaryWatch:
         if self.board.last is not self._shown and self.board.last is not None:
             self._shown = self.board.last
             self._say(line(self._shown, self.board, self.read_only))
-            for text in refusal_lines(self._shown, self.board.each, self.trouble.refusals):
+            errors = error_lines(self._shown, self.board.services, self.trouble.errors)
+            for text in (*refusal_lines(self._shown, self.board.each, self.trouble.refusals), *errors):
                 self._say(text)
             self._account()
         for reading in self.overview.look() if self.overview else ():
@@ -319,8 +321,11 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
         watch.console.print(phases_table(medians))
     for text in watch.budget_lines():
         watch.console.print(text, highlight=False, markup=False, soft_wrap=True)
+    errors = [(name, error) for name, error in sorted(watch.trouble.errors.items()) if name in watch.board.services]
+    for name, error in errors[:ROWS_MAX]:
+        watch.console.print(f"endpoint {name}: the last error: {error}", highlight=False, markup=False, soft_wrap=True)
     said = f"{shown(share)} good"
     if refused := watch.trouble.refused:
-        errors = ", ".join(sorted(set(watch.trouble.refusals.values())))
-        said = f"{refused} refused or throttled ({errors}), availability {shown(share)}"
+        refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))
+        said = f"{refused} refused or throttled ({refusals}), availability {shown(share)}"
     print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; every one is recorded in {run}")

@@ -17,11 +17,14 @@ from canaries.overview import Overview
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.objective import Objective
 from canaries.series import Series
+from canaries.services.conditions import ConditionRule
 from canaries.sources.counts import Counts, UnreadableSource
 from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
 from canaries.watch.file import SecondSource
 from chaos.playbook.model import AlarmPromise, Expect
+from chaos.playbook.probes import AlarmName
+from reports.alerts import expectations as alert_expectations
 from reports.canaries import alarm_records, grade
 from reports.rundir import FaultRecord
 from tests.helpers.alarms.evidence import FAULT_S, HEAL_S, canary_evidence
@@ -46,9 +49,10 @@ METHODS = ("RatioTimeslices", "Timeslices", "Occurrences")
 def registered() -> set[str]:
     """Kinds of rules and of sources, budgeting methods, and the fields of a playbook that expect alarms."""
     rules = [kind for kind in (Rule, *Rule.__subclasses__()) if kind.__module__.startswith("canaries.")]
+    rules.remove(ConditionRule)  # it reads no window; tests/unit/watching/test_rechecks.py withholds its answers
     sources = SecondSource.model_fields.keys() - {"name", "query", "authorization_file"}
     expected = AlarmPromise.model_fields.keys() - {"name"}
-    expected |= {name for name, field in Expect.model_fields.items() if "cfa-" in repr(field.annotation)}
+    expected |= {name for name, field in Expect.model_fields.items() if field.annotation == list[AlarmName]}
     return {
         *(f"alarm rule {kind.__name__}" for kind in rules),
         *(f"source {name}" for name in sources),
@@ -122,7 +126,9 @@ def _expectation(field: str, situation: str, directory: Path) -> str:
             probes, events = canary_evidence()
     faults = [FaultRecord(name="f", kind="power-off", injected_s=FAULT_S, healed_s=HEAL_S)]
     promised = EXPECTED[field]("a" if situation == "unanswered" else "cfa-zone-a")
-    return grade(promised, alarm_records(events), faults, probes, "completed", events)[-1].result
+    graded = grade(promised, alarm_records(events), faults, probes, "completed", events)
+    graded += alert_expectations.grade(promised, None, faults, "completed")
+    return graded[-1].result
 
 
 def _cases(case: Callable[[Any, str, Path], str], subject: object, situations: str) -> dict[str, Callable[[Path], str]]:

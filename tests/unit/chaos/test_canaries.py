@@ -69,7 +69,7 @@ def test_canaries_are_there_unless_a_playbook_says_otherwise() -> None:
         ("window: 10s}", "window: 2s}", "canaries: a window of canaries holds at least three intervals"),
         ("interval: 1s", "interval: 10ms", "canaries.interval: a canary's interval must be between"),
         ("interval: 1s", "intervall: 1s", "canaries.intervall: unknown field; did you mean 'interval'?"),
-        ("[cfa-zone-a]", "[zone-a]", "expect.quiet[0]: 'zone-a' is not an alarm: the alarms are cfa-availability"),
+        ("[cfa-zone-a]", "[cfa-a]", "expect.quiet[0]: 'cfa-a' is not an alarm: the canaries' alarms are cfa-avail"),
         ("name: cfa-availability", "name: cfa-avail", "expect.alarms[0].name: 'cfa-avail' is not an alarm"),
         ("[cfa-zone-a]", "[cfa-availability]", "expect.quiet[0]: cfa-availability is to fire by 'alarms'"),
         ("{interval: 1s", "{enabled: false, interval: 1s", "canaries.enabled: 'expect' is about alarms"),

@@ -219,7 +219,7 @@ def test_only_the_alarm_that_a_stop_condition_names_aborts(firing: list[str], ab
     stop = StopRequest()
     it = monitor(0.1, stop)
     it.playbook = parse(STOP.replace('query: availability, when: "< 0.5"', "alarm: cfa-zone-a"), "x")
-    it.canaries = SimpleNamespace(firing=lambda: firing, died=lambda: None)
+    it.is_firing = Parts(None, None, SimpleNamespace(firing=lambda: firing)).is_firing
     it.look()
     assert (stop.requested, "the alarm cfa-zone-a was on" in stop.reason) == (aborted, aborted)
 

@@ -152,6 +152,23 @@ def test_an_alert_that_must_stay_quiet(seen, result):
     assert [graded.result for graded in expectations.grade({"quiet": ["Down"]}, seen, [FAULT], "completed")] == [result]
 
 
+@pytest.mark.parametrize(
+    ("name", "seen", "doubt"),
+    [
+        ("Down", watched(), ""),
+        ("Down", watched(series=()), "errors had no series at any time of the run"),
+        (
+            'Down{job="wbe"}',
+            watched(alert(17, "firing", job="web")),
+            'only other labels were active, such as {job="web"}',
+        ),
+    ],
+)
+def test_a_quiet_alert_that_may_be_unable_to_fire_says_so(name, seen, doubt):
+    (graded,) = expectations.grade({"quiet": [name]}, seen, [FAULT], "completed")
+    assert (graded.result, graded.why) == ("ok", doubt)
+
+
 def test_an_alert_has_cleared_when_its_last_series_has():
     seen = watched(alert(15, "firing", job="a"), alert(17, "firing", job="b"), alert(33, "inactive", job="b"))
     promised = {"alarms": [{"name": "Down", "clears_within": 10}]}

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from blackstart._shared.documents.problems import DocumentError
-from blackstart.errors import InputError, PlatformError
+from blackstart.errors import Deviation, InputError
 from canaries.alarm_board import AlarmBoard
 from canaries.services.conditions import Conditions
 from canaries.services.ledger import DIRECTORY
@@ -266,11 +266,16 @@ def test_writes_are_not_forgotten_while_the_service_shows_none(notes, serve):
     writers, opened = notes()
     hold_a_write(opened)
     kept, serve.server.notes = serve.server.notes, {}
-    with pytest.raises(PlatformError, match="1 write is left"):
+    with pytest.raises(Deviation, match="1 write is left"):
         writers.delete_all()
     serve.server.notes = kept
     writers.delete_all()
     assert not kept
+
+
+def test_deleting_without_a_record_is_no_success(notes):
+    with pytest.raises(InputError, match="has no record of endpoint"):
+        notes()[0].delete_all()
 
 
 def test_each_further_loss_fires_again(notes, watch):

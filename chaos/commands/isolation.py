@@ -15,6 +15,7 @@ from chaos.commands.check import show_finding
 from chaos.commands.options import AsJson
 from chaos.commands.terminal import at_terminal
 from loadgen.isolation.database import database_at
+from loadgen.isolation.predicates import Script, run_scripts
 from loadgen.isolation.rounds import Transaction, run_rounds, scratch_table
 from loadgen.workloads.list_append import ListAppend
 from reports.checkers.workloads.strength import strongest
@@ -26,7 +27,20 @@ from reports.rundir import Finding
 
 app = typer.Typer(add_completion=False)
 
-ANOMALIES = ("G0", "G1a", "G1b", "G1c", "internal", "lost-update", "G-single", "G-nonadjacent", "G2-item")
+ANOMALIES = (
+    "G0",
+    "G1a",
+    "G1b",
+    "G1c",
+    "internal",
+    "lost-update",
+    "G-single",
+    "G-nonadjacent",
+    "G2-item",
+    "OTV",
+    "PMP",
+    "G2",
+)
 CAVEAT = "An anomaly that was not seen may still be possible: a test can refute a model, but never prove it."
 
 
@@ -52,7 +66,8 @@ def isolation(
     reports = []
     with scratch_table(database, table):
         for level in database.dialect.levels:
-            reports.append(_examine(level, run_rounds(database, table, level)))
+            scripted = list(run_scripts(database, table, level))
+            reports.append(_examine(level, run_rounds(database, table, level), scripted))
             if not as_json:
                 _show(reports[-1])
     print(json.dumps({"schema": 1, "database": name, "levels": reports, "note": CAVEAT}) if as_json else f"\n{CAVEAT}")
@@ -60,7 +75,7 @@ def isolation(
         raise typer.Exit(ExitCode.INCONCLUSIVE)
 
 
-def _examine(level: str, transactions: list[Transaction]) -> dict[str, Any]:
+def _examine(level: str, transactions: list[Transaction], scripted: list[tuple[Script, list[str]]]) -> dict[str, Any]:
     calls = [call for call, _ in transactions]
     statements = {call.index: statements for call, statements in transactions}
     seen: dict[str, Finding] = {}
@@ -70,9 +85,12 @@ def _examine(level: str, transactions: list[Transaction]) -> dict[str, Any]:
         for finding in result.findings:
             sql = sorted(each for operation in finding["operations"] for each in statements[operation["index"]])
             seen.setdefault(finding["anomaly"], {**finding, "sql": [f"/* {it.transaction} */ {it.text}" for it in sql]})
-        return result.result == "ok"
+        return result.result == "ok" and all(MODELS[name].level < script.refutes for script, _ in scripted)
 
     not_refuted = strongest(MODELS, holds)
+    for script, lines in scripted:
+        example = {"what": script.what, "explanation": [], "cycle": [], "operations": [], "sql": lines}
+        seen.setdefault(script.anomaly, {"anomaly": script.anomaly, "count": 0, **example})["count"] += 1
     return {
         "level": level,
         "transactions": len(calls),

@@ -1,1 +1,1 @@
-"""List-append transactions on PostgreSQL, MySQL and MariaDB, for ``blackstart isolation``."""
+"""Transactions on PostgreSQL, MySQL and MariaDB, for ``blackstart isolation``."""

@@ -93,11 +93,12 @@ def examine(command, url):
 @five_times
 def test_postgresql_has_the_anomalies_that_its_manual_allows(command, postgresql, turn):
     seen, models = examine(command, postgresql)
-    assert set(seen["read committed"]) >= {"lost-update", "G-single", "G2-item"}
+    assert set(seen["read committed"]) >= {"lost-update", "G-single", "G2-item", "PMP", "G2"}
+    assert "OTV" not in seen["read committed"]
     assert G0_AND_G1.isdisjoint(seen["read committed"])
     if unrepeatable := seen["read committed"].get("internal"):
         assert len(unrepeatable["operations"]) == 2, "the example needs the writer too"
-    assert set(seen["repeatable read"]) == {"G2-item"}
+    assert set(seen["repeatable read"]) == {"G2-item", "G2"}
     assert sum(line.endswith("COMMIT;") for line in seen["repeatable read"]["G2-item"]["sql"]) == 2
     assert all(name.endswith(("-process", "-realtime")) for name in seen["serializable"])
     assert models["read committed"] == ["read-committed"]
@@ -110,7 +111,11 @@ def test_repeatable_read_of_mariadb_is_not_snapshot_isolation(command, mariadb, 
     assert {"lost-update", "G-single"} & set(seen["repeatable read"])
     assert G0_AND_G1.isdisjoint(seen["repeatable read"])
     assert models["repeatable read"] == ["read-committed"]
-    assert "G1a" in seen["read uncommitted"]
+    assert {"G1a", "OTV"} <= set(seen["read uncommitted"])
+    assert "OTV" not in seen["read committed"]
+    assert "then updates one" in seen["repeatable read"]["PMP"]["what"], "only writes see the phantom"
+    assert "G2" in seen["repeatable read"]
+    assert {"OTV", "PMP", "G2"}.isdisjoint(seen["serializable"])
 
 
 @pytest.mark.parametrize("system", ["postgresql", "mariadb"])

@@ -12,6 +12,9 @@ from reports.checkers.isolation.bank import possible_changes
 from reports.checkers.workloads.reads import NO_FINAL_READ, conclusive_reads, with_stale_reads, without_reads
 from reports.checkers.workloads.sequential import linearize
 
+OUT_OF_BOUNDS = "out-of-bounds"
+ADDITIONS_NAMED = 3
+
 
 def check(calls: Sequence[Call], model: Model) -> list[Anomaly]:
     if model.name != EVENTUAL:
@@ -36,6 +39,18 @@ def _out_of_bounds(calls: Sequence[Call]) -> list[Anomaly]:
     for number, least, most in possible_changes(calls, additions):
         read = calls[number]
         if not least[""] <= (read.value or 0) <= most[""]:
-            what = f"{read.name} read {read.value}, where the additions leave {least['']} to {most['']}"
-            anomalies.append(Anomaly("out-of-bounds", what, (number,)))
+            anomalies.append(Anomaly(OUT_OF_BOUNDS, _in_words(read, least[""], most[""], calls), (number,)))
     return anomalies
+
+
+def _in_words(read: Call, least: int, most: int, calls: Sequence[Call]) -> str:
+    value = read.value or 0
+    additions = [call for call in calls if call.f == "add" and call.invoked_ns <= read.ended_ns]
+    latest = (
+        ", ".join(f"{call.name} added {call.value}" for call in additions[-ADDITIONS_NAMED:]) or "nothing was added"
+    )
+    if value < least:
+        wrong = f"at least {least}, so {least - value} is missing"
+    else:
+        wrong = f"at most {most}, so {value - most} is too much"
+    return f"{read.name} read {value} after {latest}; all additions until then sum to {wrong}"

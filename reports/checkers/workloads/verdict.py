@@ -8,6 +8,7 @@ from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, Model, Undecide
 from blackstart.workload import Workload
 from loadgen.workloads import calling
 from reports.checkers.evidence import History, conclude
+from reports.checkers.workloads.counter import OUT_OF_BOUNDS
 from reports.checkers.workloads.recognition import recognise
 from reports.histories.calls import Recording
 from reports.phrases import counted, listed
@@ -50,15 +51,22 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
         except Undecided as why:
             doubt = doubt or (str(why) if key is None else f"key {key}: {why}")
             model = model._replace(budget=max(_BUDGET_MIN, model.budget // 8))  # or many hard keys would take hours
+    findings = [_finding(*min(examples[kind], key=_size), len(examples[kind])) for kind in sorted(examples)]
     return conclude(
         model.name,
         History((), damage),
         examined,
-        [_finding(*min(examples[kind], key=_size), len(examples[kind])) for kind in sorted(examples)],
+        findings,
         unsure=doubt,
         fine=f"the model explains {counted(examined, 'operation')}",
-        bad=lambda _: f"found {listed(sorted(examples))}",
+        bad=lambda _: f"found {listed([_named(finding) for finding in findings])}",
     )
+
+
+def _named(finding: Finding) -> str:
+    """An anomaly by its name; with its example, if the literature does not know the name."""
+    name: str = finding["anomaly"]
+    return f"{name} ({finding['what']})" if name == OUT_OF_BOUNDS else name
 
 
 def _anomalies(workload: type[Workload], calls: Sequence[Call], model: Model) -> list[Anomaly]:

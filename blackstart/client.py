@@ -14,7 +14,8 @@ from typing import Any, NamedTuple
 class DidNotHappen(Exception):
     """Raised by a client only if an operation certainly had no effect and never will, as on a refused connection.
 
-    Any other exception means that it may have happened.
+    Any other exception means that it may have happened. After this one the client is used again, unless its cause is
+    an ``OSError``, or the client has refused several operations in a row.
     """
 
 
@@ -50,7 +51,7 @@ class Invocation(NamedTuple):
 
 
 class Client:
-    """Base class of custom load clients: one connection, used by one thread, and replaced after an exception.
+    """Base class of custom load clients: one connection, used by one thread, and replaced after a failure.
 
     Keys and values are short ASCII texts, and every key is new. Never retry a write: it could happen twice.
     Define :meth:`open`, and either a method for each operation or :meth:`invoke` alone.
@@ -64,6 +65,9 @@ class Client:
     def open(self, node: Node) -> None:
         """Connect to the node."""
         raise NotImplementedError
+
+    def close(self) -> None:
+        """Release the connection. It is called once, also if :meth:`open` has failed, and its errors are ignored."""
 
     def invoke(self, operation: Invocation) -> object:
         """Perform a load operation and return its result; by default, call the client's method of the same name."""

@@ -131,6 +131,10 @@ class StoreClient(Client):
         """Whether the settings of a server that is often a cache show that somebody wants its data kept."""
         return False
 
+    def is_refusal(self, error: Exception) -> bool:
+        """Whether an error is the server's answer that the operation has had no effect."""
+        return False
+
     def setting(self, name: str) -> str:
         return self.settings.get(name, self.defaults[name])
 

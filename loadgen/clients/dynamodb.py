@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
+from http import HTTPStatus
 from typing import Any, ClassVar
 
 from blackstart import Node, Replaced
@@ -63,6 +64,16 @@ class DynamoDB(StoreClient):
                 BillingMode="PAY_PER_REQUEST",
             )
         self.api.get_waiter("table_exists").wait(TableName=TABLE, WaiterConfig={"Delay": 0.2, "MaxAttempts": 25})
+
+    def close(self) -> None:
+        self.api.close()
+
+    def is_refusal(self, error: Exception) -> bool:
+        from botocore.exceptions import ClientError
+
+        if not isinstance(error, ClientError):
+            return False
+        return bool(error.response["ResponseMetadata"]["HTTPStatusCode"] == HTTPStatus.BAD_REQUEST)
 
     def read(self, key: str) -> str | None:
         return _value(self.api.get_item(TableName=TABLE, Key={"k": {"S": key}}, ConsistentRead=True).get("Item"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, ClassVar
 
-from blackstart import Node
+from blackstart import DidNotHappen, Node
 from loadgen.clients.base import PING, TIMEOUT_S, Greeting, StoreClient
 
 
@@ -26,13 +26,22 @@ class Memcached(StoreClient):
         )
         self.connection.version()  # connects
 
+    def close(self) -> None:
+        self.connection.close()
+
+    def is_refusal(self, error: Exception) -> bool:
+        from pymemcache import MemcacheClientError
+
+        # Not the server's errors: a write for which it has no memory removes the old value.
+        return isinstance(error, MemcacheClientError)
+
     def read(self, key: str) -> str | None:
         value: bytes | None = self.connection.get(key)
         return None if value is None else value.decode()
 
     def write(self, key: str, value: str) -> None:
         if not self.connection.set(key, value):
-            raise OSError("NOT_STORED")
+            raise DidNotHappen("NOT_STORED")
 
     def compare_and_set(self, key: str, expected: str, value: str) -> bool:
         # The server compares versions, not values. After a conflict the next read tells whether the value has changed.

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import ssl
 from collections.abc import Iterator
+from functools import cache
 from typing import Any, ClassVar
 
 from blackstart import Node
@@ -11,6 +13,30 @@ from loadgen.clients.base import PING, TABLE, TIMEOUT_S, Container, Greeting, Lo
 from loadgen.clients.sql import SqlClient
 
 FLUSH = "innodb_flush_log_at_trx_commit"
+CONFLICTS = {
+    1020,  # the row has changed
+    1205,  # lock timeout
+    1213,  # deadlock, or Galera's certification has failed
+}
+REFUSALS = {
+    *CONFLICTS,
+    1047,  # a node of Galera is not ready
+    1142,  # no privilege
+    1146,  # no such table
+    1290,  # the server is read-only
+    1792,  # the transaction is read-only
+}
+NO_TLS = 2026
+_without_tls: set[tuple[str, int]] = set()
+
+
+@cache
+def _tls_context() -> ssl.SSLContext:
+    """It verifies no certificate, like the driver's own, which takes 0.1 s to load the system's authorities."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
 
 
 class MySQL(SqlClient):
@@ -51,16 +77,38 @@ class MySQL(SqlClient):
 
     @classmethod
     def is_conflict(cls, error: Any) -> bool:
-        return error.args[0] in (1020, 1205, 1213)  # the row has changed, lock timeout, deadlock
+        return error.args[0] in CONFLICTS
 
     def open(self, node: Node) -> None:
-        self.connection = self.connect(
-            "", TIMEOUT_S, host=node.address, port=self.port, user=self.setting("user"), password=self.password
-        )
+        self.connection = self._connect_to(node.address)
         if not self.setting("database"):
-            self.execute(f"CREATE DATABASE IF NOT EXISTS {TABLE}")
+            find = "SELECT 1 FROM information_schema.schemata WHERE schema_name = %s"
+            self.create_once(
+                lambda: bool(self.execute(find, TABLE).fetchone()), f"CREATE DATABASE IF NOT EXISTS {TABLE}"
+            )
         self.connection.select_db(self.setting("database") or TABLE)
         self.create_table()
+
+    def _connect_to(self, address: str) -> Any:
+        """With TLS if the server offers it, as the driver does by default, but without a new context each time."""
+        import pymysql
+
+        login = {"host": address, "port": self.port, "user": self.setting("user"), "password": self.password}
+        if (address, self.port) not in _without_tls:
+            try:
+                return self.connect("", TIMEOUT_S, ssl=_tls_context(), **login)
+            except pymysql.OperationalError as error:
+                if error.args[0] != NO_TLS:
+                    raise
+        _without_tls.discard((address, self.port))  # another server may get the address
+        connection = self.connect("", TIMEOUT_S, ssl_disabled=True, **login)
+        _without_tls.add((address, self.port))
+        return connection
+
+    def is_refusal(self, error: Exception) -> bool:
+        import pymysql
+
+        return isinstance(error, pymysql.Error) and bool(error.args) and error.args[0] in REFUSALS
 
     def persistence(self) -> Persistence:
         directory, flush = self.execute(f"SELECT @@datadir, @@{FLUSH}").fetchone()

@@ -12,6 +12,14 @@ from loadgen.clients.base import TIMEOUT_S, Container, Greeting, Login, Persiste
 from loadgen.clients.sql import SqlClient
 
 SSL_REQUEST = struct.pack("!II", 8, 80877103)
+REFUSALS = {
+    "25006",  # the server is read-only
+    "40001",  # serialization failure
+    "40P01",  # deadlock
+    "42501",  # no privilege
+    "42P01",  # no such table
+    "55P03",  # lock timeout
+}
 
 
 class PostgreSQL(SqlClient):
@@ -65,6 +73,9 @@ class PostgreSQL(SqlClient):
             password=self.password,
         )
         self.create_table()
+
+    def is_refusal(self, error: Exception) -> bool:
+        return getattr(error, "sqlstate", None) in REFUSALS
 
     def persistence(self) -> Persistence:
         found = dict(self.execute("SELECT name, setting FROM pg_settings").fetchall())

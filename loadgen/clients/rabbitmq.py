@@ -10,6 +10,12 @@ from typing import Any, ClassVar
 from blackstart import DidNotHappen, Invocation, Node
 from loadgen.clients.base import PING, Consumer, Container, Greeting, Login, StoreClient
 
+TRANSIENT_FEATURE = "transient_nonexcl_queues"
+NO_TRANSIENT_QUEUES = (
+    "the broker denies transient queues, as RabbitMQ 4.3 does by default: use 'queue: classic', "
+    f"or set deprecated_features.permit.{TRANSIENT_FEATURE} = true"
+)
+
 
 class RabbitMQ(StoreClient):
     name = "rabbitmq"
@@ -36,8 +42,20 @@ class RabbitMQ(StoreClient):
 
         login = pika.PlainCredentials(self.setting("user"), self.password or "guest")
         server = pika.ConnectionParameters(node.address, self.port, self.setting("database"), login, socket_timeout=1)
-        self.channel: Any = pika.BlockingConnection(server).channel()
+        self._node = node
+        self.connection: Any = pika.BlockingConnection(server)
+        self.channel: Any = self.connection.channel()
         self.channel.confirm_delivery()
+
+    def close(self) -> None:
+        if self.connection.is_open:
+            self.connection.close()
+
+    def is_refusal(self, error: Exception) -> bool:
+        from pika.exceptions import UnroutableError
+
+        # Not a negative acknowledgement: the message may be in the queue all the same.
+        return isinstance(error, UnroutableError)
 
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
         # AMQP has no command for this. A channel's name begins with its client's address and port.
@@ -49,9 +67,11 @@ class RabbitMQ(StoreClient):
         import pika
         from pika.exceptions import AMQPError
 
-        durable = self.setting("queue") != "transient"
-        arguments = {"x-queue-type": self.setting("queue") if durable else "classic"}
-        self.channel.queue_declare(operation.key, durable=durable, arguments=arguments)
+        try:
+            self._declare(operation.key)
+        except AMQPError as error:
+            is_denied = TRANSIENT_FEATURE in str(error)
+            raise DidNotHappen(NO_TRANSIENT_QUEUES if is_denied else repr(error)) from error
         if operation.function == "enqueue":
             persistent = pika.BasicProperties(delivery_mode=pika.DeliveryMode.Persistent)
             self.channel.basic_publish("", operation.key, operation.value, persistent, mandatory=True)
@@ -65,3 +85,11 @@ class RabbitMQ(StoreClient):
         with suppress(AMQPError):  # it was delivered all the same
             self.channel.basic_ack(delivery.delivery_tag)
         return str(body.decode())
+
+    def _declare(self, queue: str) -> None:
+        if not self.channel.is_open:  # the broker closes it with each refusal
+            self.close()
+            self.open(self._node)
+        durable = self.setting("queue") != "transient"
+        arguments = {"x-queue-type": self.setting("queue") if durable else "classic"}
+        self.channel.queue_declare(queue, durable=durable, arguments=arguments)

@@ -71,6 +71,15 @@ class Redis(StoreClient):
         )
         self.connection.exists(TABLE)  # connects; unlike PING, it works while the disk is full
 
+    def close(self) -> None:
+        self.connection.close()
+
+    def is_refusal(self, error: Exception) -> bool:
+        import redis
+
+        # Every operation makes one change at most, as its last step.
+        return isinstance(error, redis.ResponseError | redis.BusyLoadingError)
+
     def read(self, key: str) -> str | None:
         value: str | None = self.connection.get(key)
         return value

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import threading
 from abc import abstractmethod
+from collections.abc import Callable
 from typing import Any, ClassVar
 
 from loadgen.clients.base import TABLE, StoreClient
+
+CREATION_S = 1.0
+_creating = threading.Lock()
 
 
 class SqlClient(StoreClient):
@@ -34,16 +39,34 @@ class SqlClient(StoreClient):
     def is_conflict(cls, error: Any) -> bool:
         """Whether an error of the driver means that a concurrent transaction was in the way."""
 
+    def close(self) -> None:
+        self.connection.close()
+
     def execute(self, statement: str, *values: str) -> Any:
         cursor = self.connection.cursor()
         cursor.execute(statement, values)
         return cursor
 
     def create_table(self) -> None:
-        # A standby refuses even CREATE TABLE IF NOT EXISTS.
+        # A standby refuses even CREATE TABLE IF NOT EXISTS, and a cluster replicates it.
         find = f"SELECT 1 FROM information_schema.tables WHERE table_schema = {self.current_schema} AND table_name = %s"
-        if not self.execute(find, TABLE).fetchone():
-            self.execute(f"CREATE TABLE IF NOT EXISTS {TABLE} (k varchar(190) PRIMARY KEY, v text)")
+        self.create_once(
+            lambda: bool(self.execute(find, TABLE).fetchone()),
+            f"CREATE TABLE IF NOT EXISTS {TABLE} (k varchar(190) PRIMARY KEY, v text)",
+        )
+
+    def create_once(self, exists: Callable[[], bool], statement: str) -> None:
+        """Run a statement unless what it creates exists. Of the users who connect at the same time, one runs it."""
+        if exists():
+            return
+        # Not for ever: the server of the user who has the lock may hang.
+        has_lock = _creating.acquire(timeout=CREATION_S)
+        try:
+            if not exists():
+                self.execute(statement)
+        finally:
+            if has_lock:
+                _creating.release()
 
     def read(self, key: str) -> str | None:
         row = self.execute(f"SELECT v FROM {TABLE} WHERE k = %s", key).fetchone()

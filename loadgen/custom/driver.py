@@ -11,12 +11,12 @@ import time
 from collections import deque
 from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from blackstart.client import BadClient, Invocation
+from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import InputError
 from blackstart.workload import Completion, Workload, WorkloadSettings
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
@@ -26,12 +26,13 @@ from loadgen.custom.plugin import ClientThread, has, load_client
 from loadgen.custom.recorder import ORDERS_VARIABLE, Orders, Recorder, read_orders
 from loadgen.custom.share import WorkloadShare
 from loadgen.workloads import DEFAULT, calling, workload_named
-from loadgen.workloads.register import LISTS
+from loadgen.workloads.register import LISTS, READ_LIST
 from reports.rundir.clock import boot_ns, boot_s, wait_out_error
 from reports.rundir.history import CHANGES, SWEEP, read_history
 
 PATIENCE_S = 1.0
 SWEEPERS_A_NODE = 4
+USERS_AN_OPENING = 8
 KINDS_OF_ERROR_MAX = 50
 FINAL_READS, SWEPT = "final-reads.json", "sweep.jsonl"
 
@@ -60,12 +61,27 @@ class PluginDriver:
         self._recorder = Recorder(self.orders, writer)
         self._lock = threading.Lock()
         self._errors: set[str] = set()
+        # If all users connected at once after a fault, each login could time out, and be repeated for ever.
+        at_once = max(SWEEPERS_A_NODE, self.orders.users // USERS_AN_OPENING)
+        self._openings = [threading.Semaphore(at_once) for _ in self.orders.nodes]
 
     def load(self) -> None:
         """Send and record load at the configured rate until :attr:`stopping` is set. Raises :class:`BadClient`."""
         lanes = [self._lane(node) for node in range(len(self.orders.nodes))]
         with closing(self._recorder):
-            Loop(lanes, self._recorder.began_s, self.stopping).run(self._recorder.flush)
+            Loop(lanes, self._recorder.began_s, self.stopping).run(self._tick)
+
+    def _tick(self) -> None:
+        self._recorder.flush()
+        if self.orders.follows_leader:
+            self.orders = read_orders(self._path)
+
+    def _destination(self, node: int, *, writes: bool) -> int:
+        """The node for an operation of a user who belongs to ``node``."""
+        orders = self.orders
+        if not orders.leader or not (writes or orders.follows_leader == "all"):
+            return node
+        return [candidate.name for candidate in orders.nodes].index(orders.leader)
 
     def _lane(self, node: int) -> Lane:
         orders = self.orders
@@ -79,23 +95,29 @@ class PluginDriver:
     @contextmanager
     def _user(self, node: int) -> Iterator[Step]:
         read_only = self.orders.nodes[node].name in self.orders.promises.read_only
+        connections: dict[int, ClientThread] = {}
 
         def step(due_s: float, skipped: int) -> None:
             with self._lock, calling(type(self._workload), "next"):
                 invocation = self._share.next(skipped, read_only=read_only)
-            completion = self._perform(connection, node, invocation, min(boot_ns(), round(due_s * 1e9)))
+            writes = invocation.function not in (*self._workload.reads, READ_LIST) or self._workload.reads_consume
+            to = self._destination(node, writes=writes)
+            if to not in connections:
+                connections[to] = opened.enter_context(closing(self._connection(to)))
+            completion = self._perform(connections[to], to, invocation, min(boot_ns(), round(due_s * 1e9)))
             with self._lock:
                 self._workload.learn(invocation, completion, boot_s())
 
-        with closing(self._connection(node)) as connection:
+        with ExitStack() as opened:
             yield step
 
     def sweep(self, reads: Sequence[Invocation], limit_s: float) -> dict[str, int]:
         """Do the final reads through each node that may lag and through any one of the rest."""
         wait_out_error()
         deadline = time.monotonic() + limit_s
-        # What reads consume can be read only once.
-        lagging = [] if self._workload.reads_consume else self.orders.promises.lagging
+        # What reads consume can be read only once, and followers that serve no reads promise nothing.
+        is_read_once = self._workload.reads_consume or self.orders.follows_leader == "all"
+        lagging = [] if is_read_once else self.orders.promises.lagging
         groups = [node.name if node.name in lagging else "" for node in self.orders.nodes]
         work = {group: _FinalReads(deque(reads), len(reads)) for group in groups}
 
@@ -104,7 +126,7 @@ class PluginDriver:
                 while work[groups[node]].unanswered and time.monotonic() < deadline:
                     self._read_once(connection, node, work[groups[node]])
 
-        nodes = [*range(len(self.orders.nodes))] * SWEEPERS_A_NODE
+        nodes = [self._destination(node, writes=False) for node in range(len(self.orders.nodes))] * SWEEPERS_A_NODE
         with ThreadPoolExecutor(len(nodes)) as pool:
             list(pool.map(read_through, nodes))
         self._recorder.close()
@@ -127,9 +149,10 @@ class PluginDriver:
                 reads.unanswered -= 1
 
     def _connection(self, node: int) -> ClientThread:
-        return ClientThread(
-            self._client, self._workload, lambda: read_orders(self._path).nodes[node], self.orders.timeout_s
-        )
+        def address() -> Node:
+            return read_orders(self._path).nodes[node]
+
+        return ClientThread(self._client, self._workload, address, self.orders.timeout_s, self._openings[node])
 
     def _perform(
         self, connection: ClientThread, node: int, invocation: Invocation, due_ns: int, *, final: bool = False

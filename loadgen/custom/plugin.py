@@ -23,6 +23,8 @@ from loadgen.custom.recorder import in_words
 
 HANGING_MAX = 8
 """Calls of one user that may hang at once; each keeps a thread."""
+REFUSALS_MAX = 5
+"""So many in a row replace a client, whose connection may be broken although it does not say so."""
 _sessions = itertools.count(1)
 
 
@@ -90,55 +92,97 @@ def _from_file(named: str) -> type[Client]:
 
 
 class ClientThread:
-    """A client in a thread of its own, which is abandoned if it hangs. ``node`` says where the node is now."""
+    """A client in a thread of its own, which is abandoned if it hangs.
 
-    def __init__(self, kind: type[Client], workload: Workload, node: Callable[[], Node], timeout_s: float) -> None:
+    ``node`` says where the node is now. ``openings`` limits the clients that connect at one time.
+    """
+
+    def __init__(
+        self,
+        kind: type[Client],
+        workload: Workload,
+        node: Callable[[], Node],
+        timeout_s: float,
+        openings: threading.Semaphore | None = None,
+    ) -> None:
         self.session = next(_sessions)
         """Changes with the client: a new connection knows nothing of what the old one saw."""
         self._workload = workload
         self._kind = kind
         self._node = node
         self._timeout_s = timeout_s
+        self._openings = openings or threading.Semaphore()
         self._client: Client | None = None
         self._calls: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = SimpleQueue()
-        self._hanging: list[Future[Any]] = []
+        self._closing: list[Future[Any]] = []
+        """The last call of each client that was replaced."""
+        self._refusals = 0
 
     def perform(self, invocation: Invocation) -> Completion:
         """Run one operation on the client with a timeout; errors other than :class:`BadClient` become outcomes."""
+        client = None
         try:
-            if self._client is None:
-                self._client = self._open()
-            return Completion("ok", self._in_time(partial(self._workload.perform, self._client, invocation)))
+            client = self._open() if self._client is None else self._client
+            result = self._in_time(partial(self._workload.perform, client, invocation))
         except BadClient:
             raise
         except Exception as error:
-            sent = self._client is not None and not isinstance(error, DidNotHappen)
+            return self._failure(client, error)
+        self._refusals = 0
+        return Completion("ok", result)
+
+    def _failure(self, opened: Client | None, error: Exception) -> Completion:
+        is_definite = opened is None or _is_refusal(opened, error)
+        self._refusals += 1
+        has_connection = opened is not None and not isinstance(error.__cause__ or error.__context__, OSError)
+        if not (is_definite and has_connection and self._refusals < REFUSALS_MAX):
             self.close()
-            return Completion("unknown" if sent else "fail", error=in_words(error))
+        return Completion("fail" if is_definite else "unknown", error=in_words(error))
 
     def close(self) -> None:
+        """Close the client in its own thread, after any call that hangs there. The next operation opens another."""
         self.session = next(_sessions)
+        if (client := self._client) is not None:
+            self._closing.append(self._submit(lambda: client.close()))  # an older client's may be no method
         self._calls.put(None)
         self._client, self._calls = None, SimpleQueue()
+        self._refusals = 0
 
     def _open(self) -> Client:
-        self._hanging = [call for call in self._hanging if not call.done()]
-        if len(self._hanging) >= HANGING_MAX:
+        self._closing = [call for call in self._closing if not call.done()]
+        if len(self._closing) >= HANGING_MAX:
             raise DidNotHappen(f"{HANGING_MAX} earlier calls still hang: give the client's sockets a timeout")
+        if not self._openings.acquire(timeout=self._timeout_s):
+            raise DidNotHappen("other users are still trying to connect")
+        try:
+            return self._connect()
+        finally:
+            self._openings.release()
+
+    def _connect(self) -> Client:
         if not (node := self._node()).address:
             raise DidNotHappen(f"{node.name} is off")
         threading.Thread(target=_serve, args=(self._calls,), daemon=True).start()
+        self._client = Client()  # so that a constructor that hangs is counted, too
         client: Client = self._in_time(self._kind)
+        self._client = client
         self._in_time(partial(client.open, node))
         return client
 
-    def _in_time(self, work: Callable[[], Any]) -> Any:
+    def _submit(self, work: Callable[[], Any]) -> Future[Any]:
         result: Future[Any] = Future()
         self._calls.put((work, result))
+        return result
+
+    def _in_time(self, work: Callable[[], Any]) -> Any:
+        result = self._submit(work)
         if not wait([result], self._timeout_s).done:
-            self._hanging.append(result)
             raise TimeoutError(f"no answer within {self._timeout_s:g} s")
         return result.result()
+
+
+def _is_refusal(client: Client, error: Exception) -> bool:
+    return isinstance(error, DidNotHappen) or (isinstance(client, StoreClient) and client.is_refusal(error))
 
 
 def _serve(calls: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None]) -> None:

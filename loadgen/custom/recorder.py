@@ -25,7 +25,7 @@ UNANSWERED = "no answer"
 
 
 class Orders(msgspec.Struct, frozen=True, kw_only=True):
-    """Driver settings, rewritten by the controller when a node's address changes."""
+    """Driver settings, rewritten by the controller when a node's address or the leader changes."""
 
     run: str
     nodes: list[Node]
@@ -51,6 +51,10 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     """Where journeys or Locust send their requests."""
     settle_s: float = 0.0
     """How long a journey's missing write is awaited at least."""
+    follows_leader: str = ""
+    """``writes`` or ``all``: the operations that go to ``leader``, whichever node their user has."""
+    leader: str = ""
+    """The node that was last seen to lead."""
     zones: tuple[str, ...] = ("",)
     """Where the load's drivers run. The controller's machine has no name."""
     zone: str = ""

@@ -16,12 +16,13 @@ from blackstart.client import BadClient
 from blackstart.workload import WRITES_A_KEY
 from loadgen.custom.driver import PluginDriver, final_reads
 from loadgen.custom.encoding import RegisterEncoding
-from loadgen.custom.plugin import HANGING_MAX, ClientThread
+from loadgen.custom.plugin import HANGING_MAX, REFUSALS_MAX, ClientThread
 from loadgen.custom.recorder import Orders
 from loadgen.workloads.register import Register
 from reports.checkers import durability, linearizability, transactions
 from reports.checkers.evidence import History
 from reports.rundir.history import UNTOLD
+from tests.helpers.blackstart import wait_until
 
 NODE = Node("n", "127.0.0.1", "a", "r")
 PUT = Invocation("write", "k", "v")
@@ -106,3 +107,60 @@ def test_load_and_sweep_give_a_history_by_which_loss_is_found(tmp_path: Path, fo
     history = History.read(tmp_path / "history")
     results = {checker.check(history).result for checker in (durability, linearizability, transactions)}
     assert results == {"failed" if forgets else "ok"}
+
+
+def counting(*errors):
+    """A connection whose writes raise these errors in turn, and the calls of ``open`` and ``close``."""
+    calls, left = [], list(errors)
+
+    def write(*_):
+        if error := left.pop(0):
+            raise error
+
+    methods = {"open": lambda *_: calls.append("open"), "close": lambda _: calls.append("close"), "write": write}
+    connection = ClientThread(type("It", (Client,), methods), Register(WorkloadSettings()), lambda: NODE, 30.0)
+    for _ in errors:
+        connection.perform(PUT)
+    connection.close()
+    wait_until(lambda: calls.count("close") == calls.count("open"), 10)
+    return calls.count("open")
+
+
+def caused_by(cause):
+    error = DidNotHappen()
+    error.__cause__ = cause
+    return error
+
+
+@pytest.mark.parametrize(
+    ("errors", "clients"),
+    [
+        ((DidNotHappen(), caused_by(KeyError()), None) * REFUSALS_MAX, 1),
+        ((RuntimeError(), None), 2),
+        ((caused_by(ConnectionResetError()), None), 2),
+        ((*[DidNotHappen()] * REFUSALS_MAX, None), 2),
+    ],
+)
+def test_a_refusal_keeps_the_client_and_every_client_is_closed(errors, clients):
+    assert counting(*errors) == clients
+
+
+def test_no_more_clients_connect_at_once_than_are_allowed_to():
+    openings = threading.Semaphore(0)
+    connection = ClientThread(Client, Register(WorkloadSettings()), lambda: NODE, 0.01, openings)
+    assert connection.perform(PUT) == ("fail", None, "DidNotHappen: other users are still trying to connect")
+
+
+@pytest.mark.parametrize(("follows", "readers"), [("writes", {"n", "m"}), ("all", {"m"})])
+def test_operations_follow_the_leader(tmp_path, follows, readers):
+    (tmp_path / "store.py").write_text(STORE)
+    (tmp_path / "load").mkdir()
+    places = {"nodes": [NODE, NODE._replace(name="m")], "follows_leader": follows, "leader": "m"}
+    orders = Orders(run=str(tmp_path), client=f"{tmp_path}/store.py:Store", rate=3000, users=4, **places)
+    (path := tmp_path / "orders.json").write_bytes(msgspec.json.encode(orders))
+    load = PluginDriver(path, "load")
+    load._client.enough = load.stopping.set
+    load.load()
+    operations = History.read(tmp_path / "history").operations
+    assert {operation.endpoint for operation in operations if operation.is_write} == {"m"}
+    assert {operation.endpoint for operation in operations if not operation.is_write} == readers

@@ -3,11 +3,19 @@
 import subprocess
 import sys
 from contextlib import ExitStack
+from types import SimpleNamespace
 from urllib.parse import urlsplit
 
+import pika
+import psycopg
+import pymemcache
+import pymysql
 import pytest
+import redis
+from botocore.exceptions import ClientError
+from etcd3gw.exceptions import Etcd3Exception
 
-from blackstart.client import BadClient
+from blackstart.client import BadClient, DidNotHappen, Invocation
 from chaos.audit.sockets import protocol_at
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.custom.plugin import load_client
@@ -52,3 +60,34 @@ def test_memcached_is_recognised_and_its_client_keeps_the_contract():
             keeps_the_contract("memcached", "127.0.0.1", stop, port=str(port))
         finally:
             stop()
+
+
+def client_error(status):
+    return ClientError({"Error": {}, "ResponseMetadata": {"HTTPStatusCode": status}}, "PutItem")
+
+
+@pytest.mark.parametrize(
+    ("client", "definite", "unclear"),
+    [
+        ("mariadb", pymysql.OperationalError(1213, "Deadlock"), pymysql.OperationalError(2013, "Lost connection")),
+        ("postgres", psycopg.errors.ReadOnlySqlTransaction(), psycopg.errors.AdminShutdown()),
+        ("redis", redis.ReadOnlyError(), redis.TimeoutError()),
+        ("etcd", Etcd3Exception("etcdserver: too many requests"), Etcd3Exception("etcdserver: request timed out")),
+        ("memcached", pymemcache.MemcacheClientError(), pymemcache.MemcacheServerError()),
+        ("rabbitmq", pika.exceptions.UnroutableError([]), pika.exceptions.NackError([])),
+        ("dynamodb", client_error(400), client_error(500)),
+    ],
+)
+def test_only_a_definite_error_is_a_refusal(client, definite, unclear):
+    is_refusal = load_client(client, ())().is_refusal
+    assert [is_refusal(error) for error in (definite, unclear, TimeoutError())] == [True, False, False]
+
+
+def test_a_broker_that_denies_transient_queues_is_explained():
+    def queue_declare(*_, **__):
+        raise pika.exceptions.ConnectionClosedByBroker(541, "Feature `transient_nonexcl_queues` is deprecated.")
+
+    client = load_client("rabbitmq", (), {"queue": "transient"})()
+    client.channel = SimpleNamespace(is_open=True, queue_declare=queue_declare)
+    with pytest.raises(DidNotHappen, match="use 'queue: classic'"):
+        client.invoke(Invocation("enqueue", "q", "v"))

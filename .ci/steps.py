@@ -85,11 +85,11 @@ PROMISES = tuple(f"{SYSTEMS}/test_{name}.py" for name in ("isolation", "postgres
 SELFTEST = "tests/integration/chaos/test_selftest.py"
 ENGINES, RELEASES = "tests/e2e/engines", "tests/e2e/test_releases.py"
 AUDIT, JOURNEYS, KUBERNETES = "tests/e2e/audit", "tests/e2e/journeys", "tests/kubernetes"
-ALERTS = "tests/e2e/alerts"
+ALERTS, SEARCH = "tests/e2e/alerts", "tests/e2e/search"
 TIMED = "shop or backlog"
 """The audits that other tests would disturb: an audit does not judge slowness on a busy machine."""
 REAL = ("tests/e2e", "tests/integration")
-IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT, JOURNEYS, ALERTS)
+IN_OTHER_STEPS = (SYSTEMS, HOSTS, SELFTEST, ENGINES, RELEASES, AUDIT, JOURNEYS, ALERTS, SEARCH)
 
 STEPS = (
     Step("servers", ".ci/servers.sh", set_up=True),
@@ -115,6 +115,7 @@ STEPS = (
     slow("audit", f"-n 3 {AUDIT} -k 'not ({TIMED})'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
     slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), SYSTEMS), 400),
     slow("alerts", f"-n 2 {ALERTS}", (*using(PLATFORM, TARGET_FILES, AUDITS), AUDIT), 400),
+    slow("search", f"-n 2 {SEARCH}", (*using(PLATFORM, TARGET_FILES, AUDITS), AUDIT, SYSTEMS), 450),
     slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),
     slow("killed-controller", SELFTEST, OWN_DAYS, 300),
     Step("more-seeds", ".venv/bin/blackstart explore --start 100 --seeds 200", EXPLORING, 250),

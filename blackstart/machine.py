@@ -118,6 +118,14 @@ class Machine(ABC):
         """The end of the node's log, for the run directory."""
         return b""
 
+    def timed_output(self, node: str, since_wall_s: float) -> bytes:
+        """Like :meth:`output`, for the report. Each line begins with its time as in RFC 3339, and a space."""
+        return b""
+
+    def credentials(self, node: str) -> Iterable[str]:
+        """The secrets that the node was given, which are removed from its log."""
+        return ()
+
     def close(self) -> None:
         """Close connections. The nodes keep running."""
 

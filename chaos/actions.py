@@ -37,6 +37,8 @@ class Planned(NamedTuple):
     """Targets are decided when the action starts; ``targets`` is empty until then."""
     options: dict[str, Any]
     undo: str
+    optional: bool = False
+    """It is left out, instead of aborting the run, if it cannot be injected at its time."""
 
 
 class BaseAction(Strict):

@@ -83,3 +83,14 @@ def hangup_interrupts() -> Iterator[None]:
     finally:
         for number, old in before.items():
             signal.signal(number, old)
+
+
+@contextmanager
+def signals_interrupt() -> Iterator[None]:
+    """Between two game days, SIGTERM and SIGHUP do what Ctrl-C does, so that the deployment is taken down."""
+    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        with hangup_interrupts():
+            yield
+    finally:
+        signal.signal(signal.SIGTERM, before)

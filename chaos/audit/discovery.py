@@ -78,6 +78,12 @@ class Discovery:
         self._look_at_data(changed_data(self._sandbox, loaded_wall_s))
         self._look_at_monitoring()
 
+    def identify(self) -> None:
+        """Only start the copy and find its services, with the logins of its stores. Raises :class:`Deviation`."""
+        self._sandbox.say("starting the copy")
+        self._runner.start()
+        self._runner.layout = Layout(self._services(Traffic()), Traffic())
+
     # Services.
 
     def _services(self, wanted: Traffic) -> dict[str, Service]:

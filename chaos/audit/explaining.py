@@ -10,6 +10,7 @@ from typing import NamedTuple
 from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.model import Layout
 from chaos.audit.series import Experiment
+from reports.rundir.logs import COLOUR, shape_of
 
 LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240
 TELLING = re.compile(
@@ -22,7 +23,6 @@ NOISE = re.compile(
 )
 """The frames of a traceback, which its last line sums up; requests that have succeeded; and what stores print only as
 information."""
-COLOUR = re.compile(r"\x1b\[[\d;]*m")
 
 
 def log_excerpt(
@@ -35,7 +35,7 @@ def log_excerpt(
     excerpt: list[str] = []
     for number, service in enumerate(dict.fromkeys(services)):
         lines = _lines_of(logs.get(service, ""))
-        shown = [line for line in _alarming(lines) if _shape_of(line) not in usual]
+        shown = [line for line in _alarming(lines) if shape_of(line) not in usual]
         if or_else_the_end and not number:
             shown = [*shown, *lines[-1:]] if shown else lines
         excerpt += [f"{service} | {_cut(line)}" for line in _last_distinct(shown)]
@@ -44,7 +44,7 @@ def log_excerpt(
 
 def usual_shapes(output: str) -> frozenset[str]:
     """For :func:`log_excerpt`, from what a service has printed without a fault."""
-    return frozenset(map(_shape_of, _alarming(_lines_of(output))))
+    return frozenset(map(shape_of, _alarming(_lines_of(output))))
 
 
 def _lines_of(output: str) -> list[str]:
@@ -53,11 +53,6 @@ def _lines_of(output: str) -> list[str]:
 
 def _alarming(lines: list[str]) -> list[str]:
     return [line for line in lines if TELLING.search(line) and not NOISE.search(line)]
-
-
-def _shape_of(line: str) -> str:
-    """Lines that differ only in numbers, such as times and process ids, have the same."""
-    return re.sub(r"[\da-f]{8,}|\d+", "0", line)
 
 
 def _cut(line: str) -> str:
@@ -72,7 +67,7 @@ def _cut(line: str) -> str:
 def _last_distinct(lines: list[str]) -> list[str]:
     by_shape: dict[str, str] = {}
     for line in lines:
-        shape = _shape_of(line)
+        shape = shape_of(line)
         by_shape.pop(shape, None)
         by_shape[shape] = line
     return list(by_shape.values())[-LINES_A_SERVICE:]

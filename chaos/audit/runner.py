@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from msgspec import structs
 
-from blackstart._shared.documents.variables import Variables
+from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
 from chaos.audit import playbooks
@@ -42,7 +42,7 @@ from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
 from chaos.systems.external.resolve import ResolvedTargets, prepare_external
 from chaos.systems.external.system import ExternalSystem
-from reports.rundir import Event, RunDir
+from reports.rundir import Event
 
 PROBES = 3
 OLD_RECHECK_S = 2.0
@@ -50,12 +50,16 @@ WORKERS_S = 15.0
 """A worker that is well asks for a job within so long."""
 
 
-def targets_on(copy_id: str, path: Path) -> file.TargetFile:
+class NamesNoCopy(InputError):
+    """A target file is for a system that runs already."""
+
+
+def targets_on(copy_id: str, path: Path, values: Sequence[str] = ()) -> file.TargetFile:
     """Read a target file. Raises :class:`InputError` if its faults or its load could miss the copy."""
-    written = file.load(path, Variables(os.environ, {playbooks.PROJECT_VARIABLE: copy_id}))
+    written = file.load(path, Variables(os.environ, {**settings(values), playbooks.PROJECT_VARIABLE: copy_id}))
     if written.compose != copy_id or written.system:
         hint = f"Write 'compose: ${{{playbooks.PROJECT_VARIABLE}}}', and no 'system'."
-        raise InputError(f"{path} does not name the private copy", hint=hint)
+        raise NamesNoCopy(f"{path} does not name the private copy", hint=hint)
     if written.load and not (written.load.client or written.load.ports):
         raise InputError(f"{path}: its load could reach the original", hint="Give it 'ports', as init does.")
     probes = [node.health for node in written.nodes.values()]
@@ -142,26 +146,32 @@ class Runner:
         folder = self.directory / "playbooks"
         return folder / playbook, folder / targets
 
-    def prepare(self, playbook: str, targets: Path) -> tuple[Prepared, str | None]:
+    def prepare(
+        self, playbook: str, targets: Path, seed: int | None = None, values: Sequence[str] = ()
+    ) -> tuple[Prepared, str | None]:
         """Plan a game day on the copy. Returns it with the password for its client. Raises :class:`InputError`."""
-        written = targets_on(self.sandbox.id, targets)
-        prepared = prepare_external(playbook, targets, values=[f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"])
-        prepared = _with_rechecks(prepared)
+        written = targets_on(self.sandbox.id, targets, values)
+        values = [*values, f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"]
+        prepared = _with_rechecks(prepare_external(playbook, targets, seed=seed, values=values))
         _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
         self.sandbox.sync()
         if written.load is None:
             return prepared, None
-        return prepared, self._password_of({node.role for node in select(written.load.select, prepared.plan.nodes)})
+        under_load = select(written.load.select, prepared.plan.nodes)
+        services = {written.nodes[node.name].service or "" for node in under_load if node.name in written.nodes}
+        names = {name for node in under_load for name in (node.name, node.role)}
+        return prepared, self._password_of(names | set(map(role_of, filter(None, services))))
 
     def _password_of(self, roles_under_load: set[str]) -> str | None:
         for name, service in self.layout.services.items():
-            if service.store and role_of(name) in roles_under_load:
+            # Of a replicated store, only some nodes may take the write that proves a login.
+            if service.store and service.store.settings is not None and role_of(name) in roles_under_load:
                 return service.store.password
         return None
 
-    def redact(self, run: RunDir) -> None:
-        for log in run.nodes.glob("*.err"):
-            log.write_text(self.sandbox.project.redact(log.read_text(errors="replace")))
+    def system(self, prepared: Prepared, stop: StopRequest, password: str | None) -> ExternalSystem:
+        project = self.sandbox.project
+        return ExternalSystem(prepared, stop, password, project.secrets - project.services.keys())
 
     def play(self, experiment: Experiment, recovery_s: float, after_s: float = playbooks.AFTER_S) -> Observation:
         """Play an experiment once. Raises :class:`Interrupted` if the user has stopped it."""
@@ -203,11 +213,10 @@ class Runner:
         in_main_thread = threading.current_thread() is threading.main_thread()
         try:
             with signals(stop) if in_main_thread else following(self.sandbox.stop, stop):
-                game = GameDay(prepared, options, stop, listener.hear, ExternalSystem(prepared, stop, password))
+                game = GameDay(prepared, options, stop, listener.hear, self.system(prepared, stop, password))
                 if not experiment.writes:
                     game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
                 verdict = game.play()
-            self.redact(game.run)
             if stop.ended == "interrupted" or stop.hurry.is_set():
                 raise Interrupted(stop.reason)
             seen = observe(game, verdict, self.sandbox.project.redact, self.layout)

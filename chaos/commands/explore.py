@@ -1,48 +1,105 @@
-"""``blackstart explore``: searches for bugs with random game days."""
+"""``blackstart explore``: searches for bugs with random game days, on a user's system or on the simulated database."""
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
-from chaos.commands.deployer import REINSTALL, Exploration, deployer
+from blackstart.errors import InputError
+from chaos.commands.compose.flags import Allowed, Journeys, Profiles, Skipped
+from chaos.commands.deployer import Exploration, deployer
+from chaos.commands.operating.environment import TargetsOption, ValuesOption
 
 app = typer.Typer(add_completion=False)
+SEARCH, REPEATS = "10m", 10
+OWN_SYSTEM = "For a system of your own, name its Compose file, or add --targets FILE."
+
+
+def _of_database(*names: str, help: str, **settings: Any) -> Any:
+    return typer.Option(*names, help=f"Simulator: {help}", **settings)
 
 
 @app.command()
 def explore(
-    seeds: Annotated[int | None, typer.Option(min=1, help="How many seeds to play: 300, with --plants 2000.")] = None,
-    start: Annotated[int | None, typer.Option(min=0, help="The first seed: 0, with --soak a random one.")] = None,
-    mutants: Annotated[
-        int | None, typer.Option(min=0, help="Mutated runs to play after each seed: 0, with --soak 1.")
+    files: Annotated[
+        list[Path] | None, typer.Argument(help="Your Compose files; by default, those beside the target file.")
     ] = None,
+    targets: TargetsOption = None,
+    length: Annotated[
+        str | None, typer.Option("--for", help=f"How long to begin new schedules; by default, {SEARCH}.")
+    ] = None,
+    seed: Annotated[int | None, typer.Option(min=0, help="Of the first schedule; by default, a random one.")] = None,
+    repeats: Annotated[
+        int | None,
+        typer.Option("--repeat", min=0, max=1000, help=f"Plays of the shrunk playbook; by default, {REPEATS}."),
+    ] = None,
+    resume: Annotated[Path | None, typer.Option(metavar="DIRECTORY", help="Go on with an earlier search.")] = None,
+    in_place: Annotated[
+        bool, typer.Option("--in-place", help="Break the running system itself, not a private copy.")
+    ] = False,
+    reset: Annotated[
+        bool, typer.Option("--reset", help="With --in-place: wipe it between plays with explore.reset, and shrink.")
+    ] = False,
+    values: ValuesOption = None,
+    journeys: Journeys = None,
+    profiles: Profiles = None,
+    skipped: Skipped = None,
+    allowed: Allowed = None,
+    out: Annotated[Path, typer.Option(help="Where results are saved.")] = Path("runs/explore"),
+    as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
+    seeds: Annotated[int | None, _of_database(min=1, help="how many seeds to play: 300, with --plants 2000.")] = None,
+    start: Annotated[int | None, _of_database(min=0, help="the first seed: 0, with --soak a random one.")] = None,
+    mutants: Annotated[int | None, _of_database(min=0, help="mutated runs after each seed: 0, with --soak 1.")] = None,
     soak: Annotated[
-        bool, typer.Option("--soak", help="Use fresh seeds and mutants, keep going, and fail on an unreached probe.")
+        bool, _of_database("--soak", help="use fresh seeds and mutants, keep going, and fail on an unreached probe.")
     ] = False,
     plant: Annotated[
-        str | None, typer.Option(help="Enable a seeded bug; exit 0 at the first seed that finds it, or else 1.")
+        str | None, _of_database(help="enable a seeded bug; exit 0 at the first seed that finds it, or else 1.")
     ] = None,
     wanted: Annotated[
         list[str] | None,
-        typer.Option("--with", metavar="FEATURE", help="Add a feature or fault to every seed; repeatable."),
+        _of_database("--with", metavar="FEATURE", help="add a feature or fault to every seed; repeatable."),
     ] = None,
-    plants: Annotated[bool, typer.Option("--plants", help="Measure how soon each seeded bug is found.")] = False,
+    plants: Annotated[bool, _of_database("--plants", help="measure how soon each seeded bug is found.")] = False,
     shrink: Annotated[
-        str | None, typer.Option(metavar="SEED", help="Reduce this failing seed or saved scenario.")
+        str | None, _of_database(metavar="SEED", help="reduce this failing seed or saved scenario.")
     ] = None,
-    replay: Annotated[Path | None, typer.Option(help="Play a saved scenario.")] = None,
-    out: Annotated[Path, typer.Option(help="Where shrunk scenarios and failing mutants are saved.")] = Path(
-        "runs/explore"
-    ),
-    jobs: Annotated[int, typer.Option(min=0, help="Worker processes; 0: one for each core.")] = 0,
-    keep_going: Annotated[bool, typer.Option("--keep-going", help="Do not stop at the first failing seed.")] = False,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
+    replay: Annotated[Path | None, _of_database(help="play a saved scenario.")] = None,
+    jobs: Annotated[int, _of_database(min=0, help="worker processes; 0: one for each core.")] = 0,
+    keep_going: Annotated[bool, _of_database("--keep-going", help="do not stop at the first failing seed.")] = False,
 ) -> None:
-    """Explore the cluster in the simulator: random topologies, loads and faults, checked at every step."""
-    options = Exploration(
+    """Play random faults until the system breaks, and save the smallest playbook that repeats it.
+
+    With a Compose file or --targets, on a private copy of your system. Without, on Blackstart's simulated database.
+    """
+    simulated = Exploration(
         seeds, start, mutants, soak, plant, wanted or [], plants, shrink, replay, out, jobs, keep_going, as_json
     )
-    raise typer.Exit(deployer(REINSTALL).explore(options))
+    if not (files or targets):
+        of_a_search = (length, seed, repeats, resume, in_place or None, reset or None, values, journeys)
+        if any(option is not None for option in (*of_a_search, profiles, skipped, allowed)):
+            raise InputError("these options are not for the simulator", hint=OWN_SYSTEM)
+        raise typer.Exit(deployer(OWN_SYSTEM).explore(simulated))
+    if simulated != Exploration(None, None, None, False, None, [], False, None, None, out, 0, False, as_json):
+        raise InputError("an option for the simulator cannot go with your own system", hint="See --help.")
+    from chaos.commands.compose import exploring
+
+    request = exploring.Request(
+        files or [], targets, _seconds(length or SEARCH), seed, REPEATS if repeats is None else repeats, resume,
+        in_place, reset, values or [], journeys or [], profiles or [], skipped or [], allowed or [], out, as_json,
+    )  # fmt: skip
+    raise typer.Exit(exploring.explore(request))
+
+
+def _seconds(text: str) -> float:
+    from chaos.faults.fields import duration
+
+    try:
+        seconds = duration(text)
+    except ValueError as error:
+        raise InputError(f"--for: {error}") from None
+    if not seconds:
+        raise InputError("--for must be longer than 0s")
+    return seconds

@@ -36,6 +36,7 @@ BUILT_IN = {
     "audit": Command(
         YOUR_SYSTEM, "chaos.commands.compose.audit", "Find what breaks in a private copy of a Compose project."
     ),
+    "explore": Command(YOUR_SYSTEM, "chaos.commands.explore", "Play random faults until it breaks, and shrink them."),
     "init": Command(YOUR_SYSTEM, "chaos.commands.compose.init", "Write target files and playbooks for your system."),
     "journey": Command(
         YOUR_SYSTEM, "chaos.commands.journey", "Make or try a journey, which finds an application's lost writes."
@@ -70,7 +71,6 @@ BUILT_IN = {
     "dashboard": Command(
         MONITORING, "chaos.commands.watching.dashboard", "Serve a live dashboard of a run or canaries."
     ),
-    "explore": Command(DATABASE, "chaos.commands.explore", "Search for database bugs with random simulated game days."),
 }
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+from collections.abc import Sequence
 from pathlib import Path
 
 from rich.console import Console
@@ -12,7 +14,7 @@ from blackstart._shared.documents.units import format_duration
 from chaos.actions import Planned
 from chaos.commands.terminal import results
 from chaos.planning.prepare import ExternalTarget, Prepared
-from chaos.playbook.actions import held_until
+from chaos.playbook.actions import held_until, moment_of
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from reports.phrases import counted
@@ -77,6 +79,11 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
             ("held", f"{it.name} ends once {until} fires")
             for it in plan.actions
             if (until := held_until(playbook.method[it.number]))
+        ),
+        *(
+            ("waits", f"{it.name} begins when {moment.in_words()}, within {format_duration(moment.within)}")
+            for it in plan.actions
+            if (moment := moment_of(playbook.method[it.number]))
         ),
         *(("stops if", stop_text(condition)) for condition in playbook.safety.stop_conditions),
     ]
@@ -145,8 +152,9 @@ def canary_text(spec: CanarySpec, subject: object) -> str:
 
 def action_cells(action: Planned) -> tuple[str, str, str, str, str]:
     """One row of the plan's table."""
+    join = shlex.join if action.kind == "command" else ", ".join
     options = ", ".join(
-        f"{key}={', '.join(value) if isinstance(value, list) else value}"
+        f"{key}={join(value) if isinstance(value, list) else value}"
         for key, value in action.options.items()
         if value not in (None, 0.0, [])
     )
@@ -162,8 +170,13 @@ def action_cells(action: Planned) -> tuple[str, str, str, str, str]:
 
 def show_verdict(verdict: Verdict, report: Path, people: Console) -> None:
     """Print the verdict and the path of the report."""
-    style = {"passed": "bold green", "failed": "bold red"}.get(verdict.verdict, "bold yellow")
-    people.print(f"[{style}]{verdict.verdict.upper()}[/{style}]  {escape(verdict.why[0] if verdict.why else '')}")
-    for sentence in verdict.why[1:]:
-        people.print(f"  {escape(sentence)}", highlight=False)
+    show_result(verdict.verdict, verdict.why or [""], people)
     people.print(f"report: {escape(str(report))}", soft_wrap=True)
+
+
+def show_result(word: str, sentences: Sequence[str], people: Console, *, wraps: bool = True) -> None:
+    """Print a verdict's word with its first sentence, and then the others. Commands to copy need ``wraps`` off."""
+    style = {"passed": "bold green", "failed": "bold red"}.get(word, "bold yellow")
+    people.print(f"[{style}]{word.upper()}[/{style}]  {escape(sentences[0])}")
+    for sentence in sentences[1:]:
+        people.print(f"  {escape(sentence)}", highlight=False, soft_wrap=not wraps or None)

@@ -8,13 +8,13 @@ not, because booting a zone takes seconds and must not delay the next action.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from functools import reduce
 from typing import Any, NamedTuple
 
 from blackstart.capabilities import Damage
 from blackstart.change import Effect
-from blackstart.errors import InputError, PlatformError, TargetChanged
+from blackstart.errors import FaultRefused, InputError, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, NodeRef
 from chaos.actions import Planned, system_actions, with_added
@@ -26,13 +26,15 @@ from chaos.engine.view import View
 from chaos.faults.registry import faults
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
-from chaos.playbook.actions import held_until
+from chaos.playbook.actions import held_until, moment_of
 from chaos.playbook.model import Playbook
+from chaos.playbook.moments import Moment
 from reports.phrases import named
 from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
+MOMENT_POLL_S = 0.05
 ATTEMPTS_MAX = 4
 
 
@@ -82,6 +84,7 @@ class Method:
         """Numbers of the actions that are over."""
         self.pause = MethodPause(None, clock, emit)
         self.procedures = targets.procedures
+        self.watch_for = targets.watch_for
         self.is_firing: Callable[[str], bool | None] = lambda name: None
         self.first_injection_s: float | None = None
         self._turn = threading.Lock()
@@ -137,6 +140,32 @@ class Method:
             for wait_s in self.procedures[action.kind].play(action, self._turn, self._under_fault):
                 yield self.clock.now() + wait_s
             return
+        moment = moment_of(self.playbook.method[action.number])
+        if moment is not None:
+            due_s = self.clock.now()
+            if not (yield from self._await_moment(action, moment)):
+                return
+            began += self.clock.now() - due_s
+        yield from self._strike(action, began, moved_s)
+
+    def _await_moment(self, action: Planned, moment: Moment) -> Generator[float, None, bool]:
+        assert self.watch_for is not None  # or the plan would have been refused
+        has_come = self.watch_for(moment)
+        limit_s = self.clock.now() + moment.within
+        while not has_come():
+            if self.clock.now() >= limit_s:
+                self._skip(action, f"it waited {moment.within:g} s in vain until {moment.in_words()}")
+                return False
+            yield self.clock.now() + MOMENT_POLL_S
+        self.emit("note", text=f"'{action.name}' is due: {moment.in_words()}")
+        return True
+
+    def _skip(self, action: Planned, why: str) -> None:
+        self._event(action, "skipped", why)
+        self.finished.add(action.number)
+
+    def _strike(self, action: Planned, began: float, moved_s: float) -> Work:
+        """Inject a fault as soon as there is room for it, hold it, and revert it."""
         patience_s = patience_of(action, self.playbook)
         while True:
             try:
@@ -145,29 +174,50 @@ class Method:
                         return
                     self._wait_alone(action)
                     self._wait_for_power(action)
-                    standing = self.inject(action, f"f{action.number}")
+                    standing = self._inject_optional(action) if action.optional else self.inject(action, _id(action))
+                    injected_s = self.clock.now()
+                    if action.optional:  # nobody has planned that the next fault leaves this one time to be seen
+                        self.verify(standing)
                 break
             except NoTargets as error:  # on-empty: skip
-                self._event(action, "skipped", str(error))
-                self.finished.add(action.number)
+                self._skip(action, str(error))
                 yield began + moved_s + action.end_s
                 return
             except BeyondBudget as error:
                 late = self.clock.now() >= began + moved_s + action.start_s + patience_s
-                if not patience_s or (late and action.kind != "power-off"):
-                    raise
-                if late:  # random power cuts skip those that the guard refuses
-                    self._event(action, "skipped", str(error))
+                may_be_left_out = action.optional or (action.kind == "power-off" and patience_s > 0)
+                if late and may_be_left_out:
+                    self._skip(action, str(error))
                     return
+                if late or not patience_s:
+                    raise
             yield self.clock.now() + BUDGET_POLL_S
             if self.pause.look() != moved_s:
                 moved_s = yield from self.pause.until(began + action.start_s)
         # An action that had to wait keeps its length.
-        end = self.clock.now() + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
-        self.verify(standing)
+        end = injected_s + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
+        if not action.optional:
+            self.verify(standing)
         if not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield from self._hold(action, end)
         self._heal(action.number)
+
+    def _inject_optional(self, planned: Planned) -> ActiveFault:
+        """Inject a fault into nodes that have no other. Raises :class:`BeyondBudget` if that is not possible now."""
+        busy = self._under_fault()
+        free = [node for node in self.nodes if node.name not in busy]
+        try:
+            action = resolve_late(planned, self.playbook, free, self.plan.seed, self.watch.view.group_views())
+        except InputError:
+            raise BeyondBudget(f"'{planned.name}' has no target that is free of faults") from None
+        if taken := sorted(busy.intersection(action.targets)):
+            raise BeyondBudget(f"'{action.name}' cannot begin: {taken[0]} has another fault")
+        try:
+            return self.inject(action._replace(late=False), _id(action))
+        except FaultRefused as error:  # its target is still off, say
+            if action.number in self.active:
+                raise
+            raise BeyondBudget(f"'{action.name}' cannot begin: {error.message}") from None
 
     def _hold(self, action: Planned, end_s: float) -> Work:
         """Keep a fault until ``end_s``, or until the alarm fires that it waits for."""
@@ -259,7 +309,7 @@ class Method:
         silent = frozenset(self.watch.roles) - view.answering
         impact = assess(total.and_also(NOTHING._replace(down=silent)), view.group_views(), by_name)
         overridden = enforce(f"'{action.name}'", impact, safety.budget, unsafe=safety.unsafe)
-        if not self.explain:
+        if not self.explain or (action.late and not action.targets):  # who it disturbs is known only at injection
             return
         lost = ""
         if view.groups:
@@ -309,6 +359,10 @@ class Method:
         more: dict[str, Any] = {"no_path": list(no_path)} if no_path else {}
         named = list(action.targets)
         self.emit("fault", name=action.name, fault_kind=action.kind, targets=named, state=state, detail=detail, **more)
+
+
+def _id(action: Planned) -> str:
+    return f"f{action.number}"
 
 
 def not_alone(

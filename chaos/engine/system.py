@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import ProbeTarget
     from chaos.engine.view import View
+    from chaos.playbook.moments import Moment
     from reports.rundir import CheckResult, RunDir
     from reports.rundir.records import Promises
 
@@ -277,6 +278,8 @@ class Targets(NamedTuple):
     """By the kind of action."""
     active_harm: Callable[[], Sequence[Disturbance]] = tuple
     """The impact of each active fault, from any source. Not needed if only one method can inject faults."""
+    watch_for: Callable[[Moment], Callable[[], bool]] | None = None
+    """Begins to watch for a moment, and returns the function that tells whether it has come."""
 
 
 class Parts(NamedTuple):

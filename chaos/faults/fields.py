@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Annotated, Any
 
-from pydantic import BeforeValidator, Field, WithJsonSchema
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 
@@ -25,6 +25,17 @@ Duration = Annotated[float, BeforeValidator(duration), WithJsonSchema(as_schema(
 TERM_PATTERN = r"(region|az|rack|role|node)\s*=\s*[A-Za-z0-9_.-]+"
 SELECT_PATTERN = rf"^(all|{TERM_PATTERN}(\s*,\s*{TERM_PATTERN})*)$"
 NAME_PATTERN = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
+
+
+def _compiles(value: str) -> str:
+    try:
+        re.compile(value)
+    except re.error as error:
+        raise ValueError(f"is not a regular expression: {error}") from None
+    return value
+
+
+Regex = Annotated[str, AfterValidator(_compiles)]
 
 
 def as_selectors(value: Any) -> Any:
@@ -53,3 +64,8 @@ Selectors = Annotated[
 TABLE = "load"
 """The table of a game day that its load and its canaries use."""
 TableName = Annotated[str, Field(pattern=r"^[A-Za-z0-9_.-]{3,64}$")]
+
+
+def or_name(schema: dict[str, Any]) -> None:
+    """Let the JSON Schema of a list of mappings accept bare names, too."""
+    schema["items"] = {"anyOf": [schema["items"], {"type": "string"}]}

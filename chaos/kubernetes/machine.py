@@ -202,7 +202,13 @@ class Pods(Clients):
         streams.check_port(self.site.api, self._present(node), port, timeout_s)
 
     def output(self, node: str, since_wall_s: float) -> bytes:
-        query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}
+        return self._log(node, since_wall_s, {})
+
+    def timed_output(self, node: str, since_wall_s: float) -> bytes:
+        return self._log(node, since_wall_s, {"timestamps": "true"})
+
+    def _log(self, node: str, since_wall_s: float, options: Json) -> bytes:
+        query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1, **options}
         try:
             path = self._present(node).path("log")
             return b"".join(self.site.api.lines(path, container=self.container(node), **query))

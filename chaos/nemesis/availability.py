@@ -94,7 +94,7 @@ def refuse_on_host(actions: Sequence[Planned], connect: Callable[[], AbstractCon
 
 
 def clash(action: Planned, earlier: Sequence[Planned]) -> str | None:
-    occupies = occupied_by(action.kind)
+    occupies = "" if action.optional else occupied_by(action.kind)
     for other in earlier:
         both = sorted(set(other.targets) & set(action.targets))
         if both and occupies and occupies == occupied_by(other.kind) and action.start_s < other.end_s:

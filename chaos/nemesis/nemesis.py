@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import count
 from typing import Protocol
 
@@ -257,7 +257,16 @@ class PreparedFault:
         if listener := self._nemesis.listener:
             listener.reverted()
             listener.booted(self._ends)
+        if self._ends and self._machine.external:
+            self._cut_again()
         return least_confirmed([effect, lasted])
+
+    def _cut_again(self) -> None:
+        """Extend the active cuts to the nodes that have just returned, which had no address while they were down."""
+        for other in list(self._nemesis.active.values()):
+            if any(node in pair for pair in other.spec.pairs for node in self._ends):
+                with suppress(Exception):  # the next regular renewal reports it
+                    other.renew()
 
     def _verify_end(self) -> Effect | None:
         if not self._applied:

@@ -88,7 +88,7 @@ def plan_action(index: int, playbook: Playbook, nodes: Sequence[NodeRef], seed: 
         return action.complete(planned._replace(undo=action.undone), nodes)
     fault = action.fault
     planned = _with_targets(planned, playbook.targets[action.targets], fault, nodes, seed)
-    return planned._replace(options=action.with_.model_dump(by_alias=True), undo=fault.undone)
+    return planned._replace(options=action.with_.model_dump(by_alias=True), undo=fault.undone, optional=action.optional)
 
 
 def _with_targets(
@@ -123,7 +123,7 @@ def _is_limited_to_roles(fault: AnyFault, nodes: Sequence[NodeRef], *, late: boo
 
 def refuse_double_power_off(actions: Sequence[Planned]) -> None:
     """Raise :class:`InputError` if an action powers off or restarts a node that an earlier one still keeps off."""
-    offs = [action for action in actions if action.kind in ("power-off", "restart")]
+    offs = [action for action in actions if action.kind in ("power-off", "restart") and not action.optional]
     for i, first in enumerate(offs):
         for second in offs[i + 1 :]:
             both = sorted(set(first.targets) & set(second.targets))
@@ -167,14 +167,18 @@ def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], 
     action = playbook.method[planned.number]
     if not isinstance(action, FaultAction):
         return NOTHING  # a deployment protects quorums itself, and no fault is injected while it has a node stopped
-    pairs, targets = pairs_of(planned, playbook, nodes, seed), frozenset(planned.targets)
+    return harm_by(action.fault, frozenset(planned.targets), pairs_of(planned, playbook, nodes, seed), nodes)
+
+
+def harm_by(fault: AnyFault, targets: frozenset[str], pairs: frozenset[Pair], nodes: Sequence[NodeRef]) -> Disturbance:
+    """What a fault on these targets and links counts as."""
     zones = frozenset(node.az for node in nodes if node.name in targets and node.az and node.role != CLIENT)
     return {
         "none": NOTHING,
         "cut": Disturbance(frozenset(), pairs, zones),
         "down": Disturbance(targets, frozenset(), zones),
         "log-damaged": NOTHING._replace(hurt=frozenset(Hurt(name, ALL, "log") for name in targets)),
-    }[action.fault.harm()]
+    }[fault.harm()]
 
 
 def at_once(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
@@ -196,9 +200,10 @@ def patience_of(action: Planned, playbook: Playbook) -> float:
 
 def to_guard(plan: RunPlan, playbook: Playbook, nodes: Sequence[NodeRef]) -> list[tuple[Planned, Disturbance]]:
     """Pair each action with the disturbance to check against the blast radius before the run. Unlike in
-    :func:`at_once`, an action that may wait for the others to end (``patience``) is counted alone."""
+    :func:`at_once`, an action that may wait for the others to end (``patience``), or be left out, is counted alone."""
     nodes = with_added(nodes, plan.actions)
-    return [
-        (action, disturbance(action, playbook, nodes, plan.seed) if patience_of(action, playbook) else total)
-        for action, total in at_once(plan, playbook, nodes)
-    ]
+    guarded = []
+    for action, total in at_once(plan, playbook, nodes):
+        is_alone = action.optional or patience_of(action, playbook)
+        guarded.append((action, disturbance(action, playbook, nodes, plan.seed) if is_alone else total))
+    return guarded

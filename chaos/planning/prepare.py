@@ -17,10 +17,11 @@ from blackstart.plugins import choose
 from chaos.actions import Planned
 from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.plan import RunPlan, disturbance, make_plan, patience_of, to_guard
+from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
-from chaos.playbook.actions import held_until
+from chaos.playbook.actions import held_until, moment_of
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.probes import CANARY_ALARMS, outcomes
 from reports.alerts.selector import is_of_canaries
@@ -65,6 +66,7 @@ class ExternalTarget:
     journeys: Sequence[str]
     host: str
     """Where journeys or Locust send their requests."""
+    fault_space: FaultSpace
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +114,12 @@ def planned(
         choose("checker plug-in", name, installed())
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
-    playbook = unroll(playbook, nodes, chosen)
+    if isinstance(subject, ExternalTarget):
+        playbook = unroll(playbook, nodes, chosen, subject.fault_space)
+    elif any(map(moment_of, playbook.method)):
+        raise InputError("'when' is for the system in a target file", hint="Give the action a time with 'at'.")
+    else:
+        playbook = unroll(playbook, nodes, chosen)
     plan = make_plan(playbook, nodes, chosen)
     warnings = tuple(static_warnings(plan, playbook, nodes))
     has_history = subject.client is not None if isinstance(subject, ExternalTarget) else not subject.regions
@@ -176,7 +183,7 @@ def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> 
             continue
         reasons = enforce(f"'{action.name}'", assess(total, [], by_name), budget, unsafe=unsafe)
         warnings += [f"'{action.name}' is beyond the budget, overridden by safety.unsafe: {r}" for r in reasons]
-        if not reasons and not unsafe and patience_of(action, playbook):
+        if not (reasons or unsafe or action.optional) and patience_of(action, playbook):
             warnings += waiting(action, plan, playbook, nodes)
     return warnings
 

@@ -1,4 +1,4 @@
-"""Actions that expand into many: rolling restarts, restart loops, random power-offs. Pure.
+"""Actions that expand into many: rolling restarts, restart loops, random power-offs and faults. Pure.
 
 Before planning, a series is unrolled into ordinary actions, each with its own name, target and times. The resolved
 playbook in the run directory lists them all, so a replay repeats them exactly.
@@ -12,10 +12,12 @@ from typing import Any, NamedTuple
 
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
+from chaos.planning.random_faults import Drawer, FaultSpace, set_name
 from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
     FAULT_ACTIONS,
     Action,
+    RandomFaultsAction,
     RandomPowerOffAction,
     RandomPowerOffOptions,
     RestartLoopAction,
@@ -30,6 +32,7 @@ RETURNS_APART_S = 0.5
 ACTIONS_MAX = 500
 TRIES_MAX = 20
 START_PATIENCE_S = 30.0
+NOTHING_KNOWN = FaultSpace()
 
 
 class PlannedOutage(NamedTuple):
@@ -79,7 +82,7 @@ def staggered(
     return None
 
 
-def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Playbook:
+def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int, space: FaultSpace = NOTHING_KNOWN) -> Playbook:
     """Return the playbook with any series, such as a rolling restart, expanded into single actions."""
     if not any(isinstance(action, SeriesAction) for action in playbook.method):
         return playbook
@@ -93,12 +96,23 @@ def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Playbook:
         elif isinstance(action, RandomPowerOffAction):
             members = members_of(action.targets, playbook, nodes, seed)
             method += random_power(action, members, playbook.safety.budget.az, number, seed)
+        elif isinstance(action, RandomFaultsAction):
+            members = members_of(action.targets, playbook, nodes, seed)
+            rng = random.Random(f"{seed}/random-faults/{number}")
+            for drawn in Drawer(members, nodes, playbook.safety.budget, space, rng).schedule(action):
+                place = len(method) + 1
+                if set_name(place) in playbook.targets:
+                    raise InputError(
+                        f"random-faults needs the name of target set '{set_name(place)}'", hint="Rename it."
+                    )
+                targets[set_name(place)] = drawn.aim.spec
+                method.append(drawn.as_action(place))
         elif isinstance(action, RestartLoopAction):
             method += crashes(action, number)
         else:
             method.append(action)
     used = [made.targets for made in method if hasattr(made, "targets")]
-    targets |= {name: TargetSpec(select=[f"node={name}"]) for name in used if name not in playbook.targets}
+    targets |= {name: TargetSpec(select=[f"node={name}"]) for name in used if name not in targets}
     return playbook.model_copy(
         update={"method": method, "targets": {name: spec for name, spec in targets.items() if name in used}}
     )

@@ -16,8 +16,8 @@ from chaos.playbook.model import TargetSpec, parse_mode
 
 
 def needs_live_cluster(spec: TargetSpec) -> bool:
-    """Whether a target set selects a leader, and so can be resolved only when the fault is injected."""
-    return parse_mode(spec.mode)[0] == "leader-of"
+    """Whether a target set depends on who leads, and so can be resolved only when the fault is injected."""
+    return parse_mode(spec.mode)[0] in ("leader-of", "follower-of")
 
 
 def resolve(
@@ -55,6 +55,9 @@ def narrow(
         return chosen[: int(argument)]
     if kind == "leader-of":
         return leading(chosen, argument, groups)
+    if kind == "follower-of":
+        followers = following(chosen, argument, groups)
+        return rng.sample(followers, min(1, len(followers)))
     wanted = int(argument) if kind == "random" else math.ceil(len(chosen) * int(argument) / 100)
     return sorted(rng.sample(chosen, min(wanted, len(chosen))), key=lambda node: node.name)
 
@@ -67,6 +70,13 @@ def leading(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -
             led[group.leader] = led.get(group.leader, 0) + 1
     leaders = [node for node in chosen if node.name in led]
     return [max(leaders, key=lambda node: (led[node.name], node.name))] if leaders else []
+
+
+def following(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -> list[NodeRef]:
+    """The nodes among ``chosen`` that vote in groups of table ``what`` (or the group of that name), and lead none."""
+    named = [group for group in groups if what in (group.table, group.group)]
+    followers = {voter for group in named for voter in group.voters} - {group.leader for group in named}
+    return [node for node in chosen if node.name in followers]
 
 
 def known(nodes: Iterable[NodeRef], attribute: str) -> str:

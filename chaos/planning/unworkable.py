@@ -13,6 +13,7 @@ from canaries.plan import STEPS
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from chaos.actions import system_actions
 from chaos.planning.plan import RunPlan, patience_of
+from chaos.playbook.actions import moment_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
 from loadgen.profiles import profile_named
@@ -47,6 +48,7 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
 def _longest_s(playbook: Playbook, plan: RunPlan) -> float:
     """For how long the load and the canaries may run."""
     waits = any(promise.clears_within or not is_of_canaries(promise.name) for promise in playbook.expect.alarms)
+    waits = waits or any(map(moment_of, playbook.method))
     if waits or any(_is_open_ended(action.kind) or patience_of(action, playbook) for action in plan.actions):
         return playbook.safety.max_duration
     return plan.before_s + plan.method_s + plan.after_s

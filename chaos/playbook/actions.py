@@ -16,9 +16,11 @@ from pydantic import (
 
 from blackstart.options import Strict
 from chaos.actions import BaseAction, SystemAction, system_actions
-from chaos.faults.fields import NAME_PATTERN, Duration
+from chaos.faults.fields import NAME_PATTERN, Duration, or_name
 from chaos.faults.registry import AnyFault, faults
+from chaos.playbook.moments import Moment, or_event
 from chaos.playbook.probes import AlarmName
+from chaos.playbook.survivable import Survivable
 
 Patience = Annotated[
     Duration,
@@ -68,11 +70,20 @@ class FaultAction(_Targeted):
 
     action: str
     patience: Patience = 0.0
+    when: Moment | None = Field(default=None, description="a moment that it waits for", json_schema_extra=or_event)
+    optional: bool = Field(
+        default=False,
+        description="leave it out if, within its patience, it has no target that is free of faults, or no budget",
+    )
     with_: Strict
 
     @property
     def fault(self) -> AnyFault:
         return faults()[self.action](vars(self.with_))
+
+
+def moment_of(action: object) -> Moment | None:
+    return action.when if isinstance(action, FaultAction) else None
 
 
 def action_of(fault: type[AnyFault]) -> type[FaultAction]:
@@ -162,6 +173,32 @@ class RandomPowerOffAction(LastingAction):
         return self
 
 
+class RandomFaultsOptions(Strict):
+    """A few kinds of fault are drawn, and only those are used. The times between two faults are exponential."""
+
+    faults: list[Survivable] = Field(
+        default=[], description="by default, those of explore.survives in the target file", json_schema_extra=or_name
+    )
+    every: Duration = Field(default=4.0, gt=0, description="mean time between two faults")
+    shortest: Duration = Field(default=1.0, gt=0, description="a fault lasts at least this")
+    longest: Duration = Field(default=8.0, description="and at most this")
+    at_once: int = Field(default=2, ge=1, le=64, description="faults that overlap, besides one that waits for a moment")
+
+    @model_validator(mode="after")
+    def some_range(self) -> RandomFaultsOptions:
+        if self.shortest > self.longest:
+            raise ValueError("'shortest' must be at most 'longest'")
+        return self
+
+
+class RandomFaultsAction(LastingAction):
+    """Random faults strike leaders, followers and majorities among the targets, for ``for`` in all."""
+
+    action: Literal["random-faults"]
+    for_: Duration = Field(description="how long")
+    with_: RandomFaultsOptions = RandomFaultsOptions()
+
+
 class HumanAction(BaseAction):
     """Asks a person at the terminal; skipped with --no-human."""
 
@@ -170,14 +207,15 @@ class HumanAction(BaseAction):
     timeout: Duration = Field(default=120.0, description="without an answer the run then goes on")
 
 
-SeriesAction = RestartLoopAction | RollingRestartAction | RandomPowerOffAction
+SeriesAction = RestartLoopAction | RollingRestartAction | RandomPowerOffAction | RandomFaultsAction
 """Actions that expand into many: see :mod:`chaos.planning.series`."""
 SERIES = {
     "restart-loop": (RestartLoopAction, "crash"),
     "rolling-restart": (RollingRestartAction, "restart"),
     "random-power-off": (RandomPowerOffAction, "power-off"),
+    "random-faults": (RandomFaultsAction, "crash"),
 }
-"""Each series with the fault that it repeats."""
+"""Each series with the fault that it repeats, or with a typical one."""
 
 
 if TYPE_CHECKING:

@@ -31,8 +31,8 @@ KIND = DocumentKind(
         "select": SELECTOR,
         "from": SELECTOR,
         "peers": SELECTOR,
-        "mode": "is not understood: write all, one, count(2), percent(50), random(2), leader-of(load) or "
-        "leader-of(system)",
+        "mode": "is not understood: write all, one, count(2), percent(50), random(2), leader-of(load), "
+        "leader-of(system) or follower-of(ROLE)",
         "tolerance": "is not understood: write a comparison like '>= 0.999', or 'p99 <= 200ms'",
         "when": "is not understood: write a comparison like '< 0.5', or 'p99 > 2s' (in s or ms)",
     },

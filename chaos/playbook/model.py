@@ -17,7 +17,7 @@ from pydantic import (
 )
 
 from blackstart.options import Strict
-from chaos.faults.fields import NAME_PATTERN, TABLE, Duration, Selectors, TableName
+from chaos.faults.fields import NAME_PATTERN, TABLE, Duration, Selectors, TableName, or_name
 from chaos.playbook.actions import (
     Action,
 )
@@ -25,7 +25,7 @@ from chaos.playbook.capacity import Provisioned, TableSpec, ThrottlePromise
 from chaos.playbook.probes import AlarmName, Hypothesis, StopCondition
 from loadgen.profiles import PROFILES
 
-MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|leader-of\([A-Za-z0-9_.:-]+\))$"
+MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|(leader|follower)-of\([A-Za-z0-9_.:-]+\))$"
 
 
 PROFILE_NAMES: list[Any] = sorted(PROFILES)
@@ -120,7 +120,7 @@ class TargetSpec(Strict):
     mode: str = Field(
         default="all",
         pattern=MODE_PATTERN,
-        description="all, one, count(2), percent(50) or 50%, random(2), leader-of(TABLE)",
+        description="all, one, count(2), percent(50) or 50%, random(2), leader-of(TABLE or ROLE), follower-of(ROLE)",
     )
     on_empty: Literal["fail", "skip"] = Field(
         default="fail", description="whether a set that matches no node is an error"
@@ -200,11 +200,6 @@ class AlarmPromise(Strict):
     def by_name(cls, value: Any) -> Any:
         """Accept a bare alarm name as shorthand for an alarm expectation with default settings."""
         return {"name": value} if isinstance(value, str) else value
-
-
-def or_name(schema: dict[str, Any]) -> None:
-    """Let the JSON Schema of a list of alarm expectations accept bare names."""
-    schema["items"] = {"anyOf": [schema["items"], {"type": "string"}]}
 
 
 class Expect(Strict):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from typing import Annotated, Any
 from urllib.parse import urlsplit
@@ -10,7 +9,7 @@ from urllib.parse import urlsplit
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
 from blackstart.options import Strict
-from chaos.faults.fields import Duration
+from chaos.faults.fields import Duration, Regex
 
 ADDRESS = "{address}"
 """Placeholder for the address of the probed node."""
@@ -50,22 +49,13 @@ class Question(Strict):
     tcp: int | None = Field(default=None, ge=1, le=65535, description="a port of the node that takes connections")
     command: Words | None = Field(default=None, description="a program and its arguments, without a shell")
     status: int | None = Field(default=None, ge=0, le=599, description="HTTP status or exit code; 2xx or 0 if absent")
-    body: str | None = Field(default=None, description="a regular expression to be found in the answer or output")
+    body: Regex | None = Field(default=None, description="a regular expression to be found in the answer or output")
     timeout: Duration | None = Field(default=None, description="a slower response fails; 2s if absent")
     authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
 
     def ways(self) -> dict[str, object]:
         """The probe's mutually exclusive fields by name; exactly one must be set."""
         return {"http": self.http, "tcp": self.tcp, "command": self.command}
-
-    @field_validator("body")
-    @classmethod
-    def compiles(cls, value: str | None) -> str | None:
-        try:
-            re.compile(value or "")
-        except re.error as error:
-            raise ValueError(f"is not a regular expression: {error}") from None
-        return value
 
     @field_validator("timeout")
     @classmethod

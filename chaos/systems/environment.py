@@ -48,6 +48,9 @@ class AdHocTarget(ABC):
 class Environment(ABC):
     """Plans and builds the game days of one command."""
 
+    starts_afresh = True
+    """Whether a game day after :meth:`start_afresh` meets nothing of the earlier ones."""
+
     @abstractmethod
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         """Plan a playbook without changing anything. Raises ``InputError`` for what cannot be played here.
@@ -65,6 +68,9 @@ class Environment(ABC):
         progress: Callable[[str, int, int], None],
     ) -> GameDay:
         """Build a game day, without starting it. ``progress(what, done, total)`` follows a deployment."""
+
+    def start_afresh(self) -> None:
+        """Wipe the system and start it again, if that is possible and needed. Plan the next game day afterwards."""
 
     def examine(self, prepared: Prepared) -> list[str]:
         """Try, for ``blackstart plan``, what a run would find out only later. Returns warnings."""

@@ -21,7 +21,7 @@ from reports.checkers.registry import checks
 from reports.figures import recovery_step
 from reports.judge import Evidence
 from reports.phrases import counted, latency, percent, seconds, span
-from reports.render import again, alerts, anomaly, chain, charts, ledger
+from reports.render import again, alerts, anomaly, chain, charts, ledger, logs
 from reports.render.charts import Axis, LabelledSpan
 from reports.render.review import review
 from reports.rundir import CheckResult, Event, FaultRecord, Finding, NodeInfo, Plan, Verdict
@@ -105,6 +105,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
             checks=[_check(check) for check in verdict.checks if check.result != "skipped"],
             models=[model for check in verdict.checks for model in check.models],
             anomalies=[anomaly.picture(found) for check in verdict.checks if check.models for found in check.findings],
+            logs=logs.excerpts(evidence, verdict),
             skipped=skipped,
             routes=wording.has_routes(verdict),
             zone_label=lambda az: _zone_label(az, plan),

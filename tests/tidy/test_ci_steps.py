@@ -92,6 +92,7 @@ def test_a_change_makes_due_only_the_steps_that_use_its_package():
         "audit-shop",
         "external-systems",
         "journeys",
+        "search",
     }
     of_the_database = due_after_a_change_of("cluster/core/commands.py")
     assert {"days-local", "contract", "all-releases"} <= of_the_database
@@ -105,11 +106,14 @@ ENTRANCES = {
     "canaries.watch.endpoint",
     "canaries.watch.resolving",
     "chaos.commands.doctor",
+    "chaos.commands.explore",
     "chaos.commands.fault",
     "chaos.commands.isolation",
     "chaos.commands.journey",
     "chaos.commands.operating.environment",
+    "chaos.commands.run",
     "chaos.commands.schema",
+    "chaos.search.schedules",
     "cluster.gameday.commands.explore",
     "cluster.gameday.commands.plants",
     "cluster.gameday.commands.scenario",

@@ -14,18 +14,12 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from blackstart._shared.credentials import credentials_in, redacted
 from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50
-SECRET_LENGTH_MIN = 4
-"""Replacing shorter ones would garble ordinary words."""
-SECRET_NAME = re.compile("PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL", re.IGNORECASE)
-SECRET_INSIDE = re.compile(
-    r""":([^@\s:/]+)@ | (?:password|pwd|requirepass|token)[=\ ]+['"]?([^\s'";&]+) | \s-p['"]?([^\s'"]+)""",
-    re.IGNORECASE | re.VERBOSE,
-)
 
 Service = dict[str, Any]
 
@@ -104,11 +98,7 @@ class Project:
 
     def redact(self, text: str) -> str:
         """Replace the project's secrets. One that is also a service's name stays, or no message could be read."""
-        # The longest first, because it may contain a shorter one.
-        for secret in sorted(self.secrets - self.services.keys(), key=len, reverse=True):
-            if len(secret) >= SECRET_LENGTH_MIN:
-                text = text.replace(secret, "***")
-        return text
+        return redacted(text, self.secrets - self.services.keys())
 
 
 def _long_port(port: dict[str, Any] | str | int) -> dict[str, Any]:
@@ -122,22 +112,10 @@ def _long_port(port: dict[str, Any] | str | int) -> dict[str, Any]:
 
 def _secrets_in(service: Service) -> Iterator[str]:
     """The credentials in a service's variables, command and health check."""
-    for name, value in (service.get("environment") or {}).items():
-        text = literal(str(value or ""))
-        if SECRET_NAME.search(name):
-            yield text
-        else:
-            yield from _secrets_inside(text)
-    health_check = service.get("healthcheck") or {}
-    for command in (service.get("command") or "", health_check.get("test", "")):
-        line = command if isinstance(command, str) else " ".join(command)
-        yield from _secrets_inside(literal(line))
-
-
-def _secrets_inside(text: str) -> Iterator[str]:
-    """The passwords in a URL or a command line."""
-    for groups in SECRET_INSIDE.findall(text):
-        yield "".join(groups)  # one of the alternatives matched
+    variables = {name: literal(str(value or "")) for name, value in (service.get("environment") or {}).items()}
+    commands = (service.get("command") or "", (service.get("healthcheck") or {}).get("test", ""))
+    lines = [command if isinstance(command, str) else " ".join(command) for command in commands]
+    return credentials_in(variables, map(literal, lines))
 
 
 def literal(text: str) -> str:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import math
-import os
 import re
 import secrets
 import shlex
-import tempfile
 import time
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -19,24 +16,17 @@ import typer
 from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.expectation import expected
-from chaos.audit.load.traffic import traffic_as_in
-from chaos.audit.model import Traffic
-from chaos.audit.runner import targets_on
 from chaos.audit.series import refuse_inconceivable
 from chaos.commands.compose import show
+from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,
-    Allowed,
-    Files,
     FollowLinks,
     GenerateWrites,
-    Journeys,
     Limits,
     Locustfile,
     OpenApi,
-    Profiles,
-    Skipped,
     Subject,
     Urls,
     split,
@@ -48,8 +38,6 @@ from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
-from chaos.systems.external.environment import TargetFileEnvironment
-from loadgen.clients.base import PASSWORD_VARIABLE
 from reports.audit import render
 from reports.audit.result import KINDS, Audit, Untested
 
@@ -111,7 +99,7 @@ def audit(
     only = split(only)
     refuse_inconceivable(list(subject.project.services), only)
     if playbook and targets:
-        _play_one(subject, traffic, playbook, targets, out, as_json=as_json)
+        _play_one(subject, playbook, targets, out, as_json=as_json)
     if dry:
         show.plan(subject, expected(subject.project, traffic), only, limits, as_json=as_json)
         return
@@ -153,20 +141,11 @@ def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys
     return shlex.join(f"--{name}={value}" for name, values in options.items() for value in values if value)
 
 
-def _play_one(subject: Subject, traffic: Traffic, playbook: str, targets: Path, out: Path, *, as_json: bool) -> None:
+def _play_one(subject: Subject, playbook: str, targets: Path, out: Path, *, as_json: bool) -> None:
     find(playbook)
-    load = targets_on("copy", targets).load
-    if load is not None:
-        traffic = replace(traffic, follows_links=False, generates=False)
-    if load is not None and load.urls and load.ports:
-        traffic = traffic_as_in(load, subject.project)
-    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, _):
-        prepared, password = runner.prepare(playbook, targets)
-        if password is not None:
-            os.environ[PASSWORD_VARIABLE] = password
-        environment = TargetFileEnvironment(prepared.topology_path)
+    with subject.environment(targets) as environment:
+        prepared = environment.prepare(playbook, None, ())
         game, verdict = play(environment, prepared, RunOptions(out=out), console(), None, no_human=False)
-        runner.redact(game.run)
         finish(game, verdict, as_json=as_json)  # before the copy is removed, which an impatient user may interrupt
 
 

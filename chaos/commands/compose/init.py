@@ -11,18 +11,14 @@ import typer
 from blackstart.errors import InputError
 from chaos.audit import scaffold
 from chaos.commands import remote
+from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
     RECOVERY_S,
     TIMEOUT_S,
-    Allowed,
-    Files,
     FollowLinks,
     GenerateWrites,
-    Journeys,
     Locustfile,
     OpenApi,
-    Profiles,
-    Skipped,
     Subject,
     Urls,
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
@@ -20,11 +21,13 @@ from chaos.audit.copy.paging import without_alertmanager
 from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery import Discovery
+from chaos.audit.environment import CopyEnvironment
 from chaos.audit.gaps import Gap
-from chaos.audit.load.traffic import traffic_of
+from chaos.audit.load.traffic import traffic_as_in, traffic_of
 from chaos.audit.model import Traffic
-from chaos.audit.runner import Runner
-from chaos.commands.operating.suite import signals_interrupt
+from chaos.audit.runner import Runner, targets_on
+from chaos.broken_pipe import signals_interrupt
+from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.terminal import console
 from chaos.engine.stop import StopRequest
 from chaos.nemesis.lockout import refuse_if_locked
@@ -32,16 +35,12 @@ from chaos.nemesis.lockout import refuse_if_locked
 TIMEOUT_S, RECOVERY_S = 10.0, 45.0
 REPEAT_S = 20.0
 
-Files = Annotated[list[Path] | None, typer.Argument(help="Compose files, or their directory; by default, this one.")]
 Urls = Annotated[
     list[str] | None, typer.Option("--url", help="A route to GET, such as http://localhost:8080/cart; repeatable.")
 ]
 OpenApi = Annotated[
     Path | None,
     typer.Option(metavar="FILE", help="Request an OpenAPI file's GET routes, and play journeys made from it."),
-]
-Journeys = Annotated[
-    list[Path] | None, typer.Option("--journey", metavar="FILE", help="Write and read back with it; repeatable.")
 ]
 GenerateWrites = Annotated[
     bool | None,
@@ -60,13 +59,6 @@ FollowLinks = Annotated[
     ),
 ]
 Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate the load with Locust.")]
-Profiles = Annotated[list[str] | None, typer.Option("--profile", help="A Compose profile to enable; repeatable.")]
-Skipped = Annotated[
-    list[str] | None, typer.Option("--skip", metavar="SERVICE", help="Leave it out of the copy; repeatable.")
-]
-Allowed = Annotated[
-    list[str] | None, typer.Option("--allow", help="Let the copy reach: dns, outside or host; repeatable.")
-]
 
 
 class Limits(NamedTuple):
@@ -130,13 +122,31 @@ class Subject:
         return private_copy(self.project, self.allowed, self.say, stop)
 
     @contextmanager
-    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[tuple[Runner, Discovery]]:
-        """A copy that has been started and looked at."""
+    def _runner(self, directory: Path, timeout_s: float) -> Iterator[Runner]:
         refuse_if_locked()
         for left_out in self.left_out:
             self.say(left_out.why)
         with signals_interrupt(), self.copy(StopRequest()) as sandbox:
-            runner = Runner(sandbox, directory, timeout_s)
+            yield Runner(sandbox, directory, timeout_s)
+
+    @contextmanager
+    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[tuple[Runner, Discovery]]:
+        """A copy that has been started and looked at."""
+        with self._runner(directory, timeout_s) as runner:
             discovery = Discovery(runner)
             discovery.run(traffic)
             yield runner, discovery
+
+    @contextmanager
+    def environment(self, targets: Path, values: Sequence[str] = ()) -> Iterator[CopyEnvironment]:
+        """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
+        load = targets_on("copy", targets, values).load
+        with tempfile.TemporaryDirectory() as scratch, self._runner(Path(scratch), TIMEOUT_S) as runner:
+            if load is None or load.client:
+                Discovery(runner).identify()
+            elif load.urls:
+                Discovery(runner).run(traffic_as_in(load, self.project))
+            else:  # an application may listen long before it answers
+                traffic, _ = self.traffic(None, None, None, None, generate=False, follow=False)
+                Discovery(runner).run(traffic)
+            yield CopyEnvironment(runner, targets)

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import itertools
-import signal
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated
@@ -18,7 +16,7 @@ import yaml
 from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import settings
 from blackstart.errors import ExitCode, InputError
-from chaos.broken_pipe import hangup_interrupts
+from chaos.broken_pipe import signals_interrupt
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, environment_of
 from chaos.commands.options import ForceOption
@@ -200,17 +198,6 @@ def wait_until(moment: float) -> bool:
     while (left_s := moment - time.time()) > 0:
         time.sleep(min(left_s, NAP_S))
     return True
-
-
-@contextmanager
-def signals_interrupt() -> Iterator[None]:
-    """Between two game days, SIGTERM and SIGHUP do what Ctrl-C does, so that the deployment is taken down."""
-    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        with hangup_interrupts():
-            yield
-    finally:
-        signal.signal(signal.SIGTERM, before)
 
 
 def show_round(played: Sequence[Played], directory: Path, *, as_json: bool) -> None:

@@ -6,7 +6,7 @@ It is verified by connections across the cut, by one that does not cross it, and
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import islice
 from typing import Literal
 
@@ -60,6 +60,7 @@ class Partition(Fault[PartitionOptions, Network]):
     disturbs = ("network", "peers")
     needs_process = False
     includes_clients = True
+    _down: Collection[str] = ()
 
     def harm(self) -> Harm:
         return "cut"
@@ -81,10 +82,12 @@ class Partition(Fault[PartitionOptions, Network]):
         machine.check_cut(spec.targets)
 
     def prepare(self, machine: Network, spec: Spec, lease: Lease) -> Change:
+        self._down = {node for node in machine.nodes if machine.external and machine.process(node) is None}
         return machine.cut(lease, spec.pairs, self.options.how)
 
     def verify(self, machine: Network, spec: Spec, lease: Lease) -> Effect:
-        cut = _sample(machine, spec.pairs)
+        # A node that has started since the injection is cut off only a moment later.
+        cut = _sample(machine, frozenset(pair for pair in spec.pairs if set(pair).isdisjoint(self._down)))
         # Links to load drivers cannot be probed; the counter decides about those.
         if not cut and all(_has_down_end(machine, pair) for pair in spec.pairs):
             return Effect("not-confirmed", "the cut separates no two nodes that are running")

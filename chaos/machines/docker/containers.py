@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import tarfile
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from http import HTTPStatus
 from pathlib import Path
@@ -14,6 +14,7 @@ from typing import Any
 import docker.errors
 from msgspec.structs import replace
 
+from blackstart._shared.credentials import credentials_in
 from blackstart.machine import POLL_S, HealthCheck, Machine, MachineNode
 from chaos.machines.agent import processes
 from chaos.machines.agent.processes import Process
@@ -255,7 +256,18 @@ class Containers(Machine):
             self.api.put_archive(container, self.nodes[node].data, archive)
 
     def output(self, node: str, since_wall_s: float) -> bytes:
+        return self._log(node, since_wall_s, timestamps=False)
+
+    def timed_output(self, node: str, since_wall_s: float) -> bytes:
+        return self._log(node, since_wall_s, timestamps=True)
+
+    def _log(self, node: str, since_wall_s: float, *, timestamps: bool) -> bytes:
+        container = self.nodes[node].container
         try:
-            return bytes(self.api.logs(self.nodes[node].container, since=int(since_wall_s), tail=LOG_LINES))
+            return bytes(self.api.logs(container, since=int(since_wall_s), tail=LOG_LINES, timestamps=timestamps))
         except docker.errors.APIError:  # gone, or its logging driver cannot be read
             return b""
+
+    def credentials(self, node: str) -> Iterable[str]:
+        found = self.inspect(node)
+        return credentials_in(self.environment(node), [" ".join(found.get("Args") or ()) if found else ""])

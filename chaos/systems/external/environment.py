@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from blackstart.errors import Deviation
 from chaos.planning.prepare import Prepared
 from chaos.systems.environment import Environment
 from chaos.systems.external.resolve import prepare_external
@@ -15,10 +17,30 @@ if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import RunOptions
 
+RESET_S = 600.0
+
 
 class TargetFileEnvironment(Environment):
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, reset: Sequence[str] = ()) -> None:
+        """``reset`` is a command that wipes the system and starts it again."""
         self.path = path
+        self.starts_afresh = bool(reset)
+        self._reset = reset
+
+    def start_afresh(self) -> None:
+        from chaos.engine.probes.asking import execute_here
+
+        if not self._reset:
+            return
+        failure = f"the system could not be reset by {shlex.join(self._reset)}"
+        try:
+            code, output = execute_here(self._reset, RESET_S)
+        except TimeoutError:
+            raise Deviation(f"{failure}: it took more than {RESET_S:g} s") from None
+        except OSError as error:
+            raise Deviation(f"{failure}: {error.strerror}") from None
+        if code:
+            raise Deviation(f"{failure}: it ended with {code}", hint="\n".join(output.splitlines()[-5:]) or None)
 
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         return prepare_external(playbook, self.path, seed=seed, values=values, shared=shared)

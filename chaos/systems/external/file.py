@@ -27,6 +27,7 @@ from chaos.faults.fields import Duration, Selectors
 from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import ADDRESS, Question, Url, Words, as_url
+from chaos.systems.external.exploring import Exploring
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.workloads import DEFAULT, playable, workload_named
@@ -149,6 +150,9 @@ class OwnLoad(Strict):
         default=None, description="where a journey writes, or Locust's --host; {address} stands for the first node's"
     )
     select: Selectors = Field(default=["all"], description="the nodes that clients connect to")
+    follow_leader: Literal["writes", "all"] | None = Field(
+        default=None, description="with client: the operations that go to the node that leads, among those of select"
+    )
     timeout: Duration = Field(
         default=5.0,
         gt=0,
@@ -197,6 +201,8 @@ class OwnLoad(Strict):
             raise ValueError("give exactly one of client, locustfile, urls, journey; the last two also go together")
         if self.ports if self.client else self.settings:
             raise ValueError("'settings' belong to 'client', and 'ports' to 'urls', 'locustfile' and 'journey'")
+        if self.follow_leader and not self.client:
+            raise ValueError("'follow-leader' belongs to 'client'")
         if self.aliases and not self.ports:
             raise ValueError("'aliases' need 'ports'")
         if "password" in self.settings:
@@ -246,6 +252,7 @@ class TargetFile(Strict):
     durability: LossWindow | None = Field(
         default=None, description="all (the default), or the time before a fault whose writes may be lost, such as 1s"
     )
+    explore: Exploring | None = None
 
     @model_validator(mode="after")
     def names_something(self) -> TargetFile:
@@ -260,6 +267,8 @@ class TargetFile(Strict):
                 raise ValueError(f"a node's '{field}' needs the section '{section}'")
         if self.alertmanager and not self.prometheus:
             raise ValueError("'alertmanager' needs 'prometheus'")
+        if self.load and self.load.follow_leader and not any(role.leader for role in self.roles.values()):
+            raise ValueError("load.follow-leader needs a role with a 'leader' probe")
         if self.spare and not self.on_hosts:
             raise ValueError("spare: it belongs to hosts, with 'ssh'")
         for name, node in self.nodes.items():
@@ -331,9 +340,9 @@ class TargetFile(Strict):
     def digest(self) -> str:
         """Identifies the file whose faults are to be healed, whatever it promises."""
         ignored: dict[str, Any] = dict.fromkeys(("system", "spare", "consistency", "durability"), True)
-        ignored |= {"prometheus": True, "alertmanager": True}
+        ignored |= {"prometheus": True, "alertmanager": True, "explore": True}
         ignored |= {"roles": {"__all__": {"consistency", "read_only", *CONTAINERS_ONLY}}}
-        ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "aliases", "journey"}
+        ignored["load"] = {"workload", "settle", "settings", "urls", "ports", "aliases", "journey", "follow_leader"}
         unused = [it for it in PLATFORMS if not getattr(self, it)]  # earlier releases recorded it without them
         ignored |= dict.fromkeys(unused, True)
         ignored["nodes"] = {"__all__": {*CONTAINERS_ONLY, *(PLATFORMS[section] for section in unused)}}

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 
 from blackstart.errors import Unobservable
-from blackstart.machine import HealthCheck, Machine
+from blackstart.machine import HealthCheck, Machine, MachineNode
 from blackstart.nodes import GroupView
 from blackstart.system import System
 from chaos.engine.probes.asking import GRACE_S, ProbeTarget, no_answer, objection
@@ -50,10 +50,10 @@ def probe_target(machine: Machine, name: str) -> ProbeTarget:
     )
 
 
-def groups_of(machine: Machine, roles: Mapping[str, TargetRole]) -> list[GroupView]:
+def groups_of(nodes: Collection[MachineNode], roles: Mapping[str, TargetRole]) -> list[GroupView]:
     """Build one replication group for each role that has a leader probe, for ``leader-of(ROLE)`` to select."""
     return [
-        GroupView(role, role, tuple(it.name for it in machine.nodes.values() if it.role == role), None)
+        GroupView(role, role, tuple(it.name for it in nodes if it.role == role), None)
         for role, spec in roles.items()
         if spec.leader is not None
     ]
@@ -79,7 +79,7 @@ class TargetHealth:
         self.under_fault: Callable[[], bool] = lambda: False
         self._machine, self._system = machine, system
         self._emit = emit
-        self._groups = groups_of(machine, roles)
+        self._groups = groups_of(machine.nodes.values(), roles)
         self._leader_questions = {role: spec.leader for role, spec in roles.items()}
         self._claims: list[str] = []
         """Nodes that claim leadership, newest last: a partitioned leader may not know of its successor."""
@@ -116,6 +116,10 @@ class TargetHealth:
     def redundancy(self) -> float:
         """The share of nodes that are healthy."""
         return len(self.view.answering) / len(self.roles)
+
+    def leaders(self) -> list[str]:
+        with self._lock:
+            return [leader for group in self._groups if (leader := self._leader(group.group))]
 
     def missing(self) -> list[str]:
         """The reasons why the system is unhealthy."""
@@ -258,10 +262,14 @@ class TargetHealth:
                 self._processes[name] = process
             if bool(why) != bool(self.trouble[name]):
                 self._emit("node", node=name, state="down" if why else "up", detail=why or "healthy")
+            has_returned = bool(self.trouble[name])
             self.trouble[name] = why
             before = self._leader(role := self.roles[name])
-            if leads != (name in self._claims):
-                (self._claims.append if leads else self._claims.remove)(name)
+            if leads and name not in self._claims:
+                # A node that has just returned may not know yet that it was replaced.
+                self._claims.insert(0 if has_returned else len(self._claims), name)
+            elif not leads and name in self._claims:
+                self._claims.remove(name)
             if self._leader(role) != before:
                 self._emit("leader", group=role, node=self._leader(role), previous=before)
 

@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -50,7 +50,7 @@ from reports.checkers.promises.elements import form_of
 from reports.checkers.promises.losses import losses_of
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-from reports.rundir.history import SWEEP, read_history
+from reports.rundir.history import CHANGES, SWEEP, read_history
 from reports.rundir.records import Promises
 from reports.rundir.tail import Tail
 
@@ -126,6 +126,9 @@ class CustomLoad:
         password: str | None = None,
     ) -> None:
         self.started = False
+        self.leaders: Callable[[], Collection[str]] = tuple
+        """The nodes that lead now."""
+        self._leader = ""
         self._password = os.environ.get(PASSWORD_VARIABLE, "") if password is None else password
         self._own, self._cluster, self._emit = own, cluster, records.emit
         self._beside = prepared.topology_path.resolve().parent
@@ -149,6 +152,7 @@ class CustomLoad:
             ports={int(port): destination for port, destination in own.ports.items()} if own else {},
             host=(own.host or "") if own else "", settle_s=own.settle if own else 0.0,
             aliases=[name.lower() for name in own.aliases] if own else [],
+            follows_leader=(own.follow_leader or "") if own else "",
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._drivers: dict[str, Driver] = {}
@@ -190,7 +194,10 @@ class CustomLoad:
     def _orders_in(self, zone: str) -> Orders:
         members = map(self._cluster.nodes.__getitem__, self._names)
         nodes = [Node(it.name, self._address(it.name), it.az, it.role) for it in members]
-        return msgspec.structs.replace(self._orders, zone=zone, nodes=nodes)
+        if self._orders.follows_leader:
+            # Without a leader the load stays with the last one, as an application would.
+            self._leader = next((name for name in self.leaders() if name in self._names), self._leader)
+        return msgspec.structs.replace(self._orders, zone=zone, nodes=nodes, leader=self._leader)
 
     def _log(self, zone: str) -> Path:
         return msgspec.structs.replace(self._orders, zone=zone).statistics.with_suffix(".log")
@@ -252,6 +259,11 @@ class CustomLoad:
 
     def recent(self, seconds: float) -> list[Line]:
         return within(dict(self._lines), boot_s(), seconds)
+
+    def has_acknowledged_since(self, boot_ns: int) -> bool:
+        """Whether a write was acknowledged after a time on the boot clock."""
+        operations, _ = read_history(self._history)
+        return any(it.op in CHANGES and it.outcome == "ok" and it.answered_ns > boot_ns for it in reversed(operations))
 
     def died(self) -> str | None:
         ended = [zone for zone, driver in self._drivers.items() if driver.poll() is not None]

@@ -29,7 +29,9 @@ from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.plan import RunPlan, to_guard
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
+from chaos.planning.random_faults import FaultSpace
 from chaos.playbook import Playbook, load
+from chaos.playbook.actions import moment_of
 from chaos.playbook.model import parse_mode
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external import file
@@ -38,6 +40,7 @@ from chaos.systems.external.discovery import discover
 from chaos.systems.external.health import groups_of
 from chaos.systems.external.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.external.load import check_load
+from chaos.systems.external.moments import observable, why_unobservable
 from chaos.systems.external.promises import promises_of
 from loadgen.workloads import DEFAULT
 
@@ -88,6 +91,11 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         record.clients_in_zones,
         own.journey if own else [],
         _host_by_name(own, record),
+        FaultSpace(
+            targets.explore.survives if targets.explore else (),
+            groups_of(record.members, targets.roles),
+            observable(targets),
+        ),
         targets,
         record,
     )
@@ -128,7 +136,7 @@ def prepare_external(
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
     machine = connect(resolved.record)
     try:
-        groups = groups_of(machine, resolved.targets.roles)
+        groups = resolved.fault_space.groups
         refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
         unwatchable = check_alerts(playbook, resolved.targets, machine)
     finally:
@@ -164,6 +172,9 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         yield "canaries: they write a register through every node, which this target file rules out; use a probe"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
         yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
+    for number, action in enumerate(playbook.method):
+        if (moment := moment_of(action)) and (why := why_unobservable(moment, targets)):
+            yield f"method[{number}].when: {why}"
     measured = [(it.name, it.query) for it in playbook.steady_state_hypothesis.probes]
     for name, query in measured + [(it.name, it.query) for it in playbook.safety.stop_conditions]:
         if query not in (None, "redundancy") and targets.load is None:

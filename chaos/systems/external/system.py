@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from blackstart._shared.credentials import redacted
 from blackstart.errors import Deviation
 from blackstart.system import System
 from chaos.alerts.servers import Unreadable
@@ -32,11 +34,14 @@ from chaos.systems.external.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.external.journeys import JourneyLoad
 from chaos.systems.external.load import CustomLoad
 from chaos.systems.external.locks import occupied, refuse_taken
+from chaos.systems.external.moments import Moments
 from chaos.systems.external.plug_in import call
 from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
+from loadgen.clients.base import PASSWORD_VARIABLE
 from reports.checkers.registry import checks
 from reports.rundir import CheckResult, Leftovers, read_events, read_history
+from reports.rundir.logs import TIMED
 
 FIRST_ANSWERS_S = 3.0
 HEALTHY_S = 30.0
@@ -50,8 +55,11 @@ class ExternalSystem(InstrumentedSystem):
 
     name = "external"
 
-    def __init__(self, prepared: Prepared, stop: StopRequest, password: str | None = None) -> None:
-        """``password`` is for a shipped client, in place of that in the environment."""
+    def __init__(
+        self, prepared: Prepared, stop: StopRequest, password: str | None = None, secrets: Collection[str] = ()
+    ) -> None:
+        """``password`` is for a shipped client, in place of that in the environment. ``secrets`` are removed from the
+        nodes' logs, besides those that the machine knows."""
         assert isinstance(prepared.subject, ResolvedTargets)
         self.prepared, self.stop = prepared, stop
         self.targets, self.record = prepared.subject.targets, prepared.subject.record
@@ -67,6 +75,7 @@ class ExternalSystem(InstrumentedSystem):
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self._password = password
+        self._secrets = secrets
         self._plug_in: System | None = None
         self._health: TargetHealth | None = None
         self._load: CustomLoad | None = None
@@ -109,7 +118,8 @@ class ExternalSystem(InstrumentedSystem):
         faults.hold(lambda text: emit("note", text=text))
         load = self._load = self._new_load()
         self._closing.callback(load.close)
-        targets = Targets(self.prepared.plan.nodes, health, faults)
+        load.leaders = health.leaders
+        targets = Targets(self.prepared.plan.nodes, health, faults, watch_for=Moments(machine, health, load).watch_for)
         return Parts(
             targets,
             load,
@@ -167,9 +177,17 @@ class ExternalSystem(InstrumentedSystem):
             process.wait(10.0)
 
     def _keep_output(self, since_wall_s: float) -> None:
-        for name in self.machine.nodes:
-            if output := self.machine.output(name, since_wall_s):
-                (self.records.run.nodes / f"{name}.err").write_bytes(output)
+        nodes = self.machine.nodes
+        secrets = {*self._secrets, self._password or os.environ.get(PASSWORD_VARIABLE, "")}
+        for name in nodes:
+            secrets.update(self.machine.credentials(name))
+        # A password that is also a node's name or role stays, or no line could be read.
+        secrets -= {*nodes, *(node.role for node in nodes.values())}
+        for name in nodes:
+            for suffix, read in ((".err", self.machine.output), (TIMED, self.machine.timed_output)):
+                if output := read(name, since_wall_s):
+                    text = redacted(output.decode(errors="replace"), secrets)
+                    (self.records.run.nodes / f"{name}{suffix}").write_text(text, encoding="utf-8")
 
     def live_checks(self) -> list[CheckResult]:
         """Check results for whether the system recovered, and whether any operation of the load succeeded."""

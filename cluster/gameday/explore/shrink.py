@@ -1,6 +1,6 @@
 """Shrinks a failing scenario: fewer and shorter actions, a smaller cluster, a reliable network.
 
-Delta debugging (Zeller and Hildebrandt, 2002) over the actions, then one simplification after the other, each kept only
+Delta debugging over the actions, then one simplification after the other, each kept only
 if the scenario still breaks the same property. Scenarios are deterministic, so each try is one run.
 """
 
@@ -11,6 +11,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from blackstart._shared.delta_debugging import remove_needless
 from cluster.gameday.explore import features
 from cluster.gameday.explore.play import Finding, play
 from cluster.gameday.explore.scenario import Action, Scenario
@@ -98,18 +99,10 @@ def shrink(
 
 
 def _fewer_actions(search: _Search) -> bool:
-    """Shrink the schedule by removing ever smaller runs of actions while it still fails; True if any were removed."""
-    size, changed = max(1, len(search.best.method) // 2), False
-    while size >= 1:
-        at = 0
-        while at < len(search.best.method):
-            method = search.best.method
-            if search.keep(msgspec.structs.replace(search.best, method=method[:at] + method[at + size :])):
-                changed = True
-            else:
-                at += size
-        size //= 2
-    return changed
+    def keep(method: list[Action]) -> bool:
+        return search.keep(msgspec.structs.replace(search.best, method=method))
+
+    return remove_needless(lambda: search.best.method, keep)
 
 
 def _plainer(search: _Search) -> Iterator[Scenario]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Any
 
@@ -25,7 +26,12 @@ report: {before: 1s, after: 1s}
 
 
 def start(project: Any, files: dict[str, str]) -> None:
-    for name, text in files.items():
+    """The page's running system, with its own client, and with the disks that ``plan`` asks for."""
+    volumes = {f"disk{n}": {"driver_opts": {"type": "ext4", "device": f"${{DISK{n}}}"}} for n in (1, 2, 3)}
+    compose = re.sub(r"(?m)^volumes: .*", lambda _: f"volumes: {json.dumps(volumes)}", files["compose.yaml"])
+    targets = files["targets.yaml"].replace("client: etcd,", 'client: "etcd_client.py:Etcd",')
+    targets = targets.replace("BLACKSTART_PROJECT", "COMPOSE_PROJECT_NAME")
+    for name, text in (files | {"compose.yaml": compose, "targets.yaml": targets}).items():
         (project.folder / name).write_text(text)
     project.compose("up", "-d")
 

@@ -107,9 +107,9 @@ def on_paper(place: str, kind: str, answer: Callable[[str], Any], directory: Pat
         on_bridges=ask, process=process, control=lambda: nullcontext(ask), sleep=lambda _: None,
         networks=lambda node: {"net": "192.0.2.1"} if process(node) else {}, keep_down=lambda *_, **__: Change(),
         site=MagicMock(api=MagicMock(request=ask), watch=partial(ask, "watch")), pod=lambda _: MagicMock(),
-        _fronts=lambda _: (),
+        _fronts=lambda _: (), execute=lambda *_: ask("execute"), address=lambda _: "192.0.2.1",
     )  # fmt: skip
-    vars(fault).update(_pods={"a": MagicMock()}, _paths={"host": "path"})
+    vars(fault).update(_pods={"a": MagicMock()}, _paths={"host": "path"}, _failures={"a": ""})
     vars(fault).update(prepare=lambda *_: Change(), damage=[DAMAGE], _rule={"id": "f0", "share": 1.0})
     if isinstance(fault, PerNode):
         definition = fault.kind(spec.options)
@@ -175,6 +175,7 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
     **real(("cluster", "engines", "kubernetes"), ["api-fault", "drain"], dead=False),
     **real(("pods", "pods-with-agents"), ["pod-delete", "pod-evict", "node-cordon"], dead=False),
     **real(("pods",), ["restart"]),
+    **real(("containers", "hosts", "pods", "pods-with-agents"), ["command"]),
     **{
         f"simulator/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
         for kind in (*SIMULATED_KINDS, *OF_MACHINES)

@@ -15,7 +15,7 @@ from cluster.gameday.machines.simulated import SimulatedMachine
 PORTABLE = [
     name
     for name, fault in faults().items()
-    if set(fault.requires) <= {Kill, Power, Network, Disk} and not fault.permanent
+    if set(fault.requires) <= {Kill, Power, Network, Disk} and not fault.permanent and name != "command"
 ]
 """The faults that are written against the public capabilities, and are reverted."""
 

@@ -95,7 +95,7 @@ def test_a_fault_that_does_nothing_is_not_confirmed(hosts, monkeypatch, kind):
     definition = getattr(faults()[kind], "kind", faults()[kind])
     if kind == "partition":
         monkeypatch.setitem(CUT_RULES, "drop", {"input": ["counter name seen"]})
-    elif kind in machines.PORTABLE:
+    elif kind in (*machines.PORTABLE, "command"):
         monkeypatch.setattr(definition, "prepare", lambda *_: Change())
         monkeypatch.setattr("chaos.faults.node.outage.DEATH_TIMEOUT_S", 0.2)
     elif issubclass(definition, Filter):

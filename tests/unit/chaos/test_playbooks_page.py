@@ -13,7 +13,7 @@ from cluster.gameday.planning.prepare import prepare
 from tests.helpers.places import DOCS
 
 PAGE = (DOCS / "playbooks.md").read_text()
-PLAYBOOK, API_FAULT, TOPOLOGY = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
+PLAYBOOK, RANDOM_FAULTS, API_FAULT, TOPOLOGY = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
 
 
 def test_the_examples_can_be_played(tmp_path: Path) -> None:
@@ -21,6 +21,8 @@ def test_the_examples_can_be_played(tmp_path: Path) -> None:
     file = tmp_path / "x.yaml"
     file.write_text(PLAYBOOK)
     assert prepare(str(file)).plan.actions[0].end_s == 92
+    file.write_text(RANDOM_FAULTS)
+    assert {action.kind for action in prepare(str(file)).plan.actions} <= {"crash", "pause", "partition"}
     file.write_text(API_FAULT)
     assert prepare(str(file)).plan.actions[0].options["operations"] == ["PutItem"]
     file.write_text(PLAYBOOK + "topology: mine.yaml\n")

@@ -27,8 +27,12 @@ method:
 """
 ONE, BUDGET = "node=storage-a1", "beyond the playbook's budget"
 OF_PODS = ("pod-delete", "pod-evict", "node-cordon")
+WITHOUT_PLAYBOOK = ("command", "random-faults")
+"""Like those of pods, they are shown on other pages."""
 MISUSES = {
     **dict.fromkeys(OF_PODS, (ONE, "", "not for Blackstart's own database")),
+    "command": (ONE, "with: {run: [a], confirm: [b]}", "not for Blackstart's own database"),
+    "random-faults": (ONE, "", "no faults to draw from"),
     "latency": (ONE, "with: {peers: role=nobody}", "no other node is role=nobody"),
     "bandwidth": (ONE, "with: {mbit: 0}", "mbit"),
     "packet-loss": ("all", "with: {percent: 100}", BUDGET),
@@ -90,7 +94,7 @@ def test_a_misuse_is_refused_before_anything_is_made(tmp_path, capsys, monkeypat
     assert [path.name for path in tmp_path.iterdir()] == ["day.yaml"]
 
 
-@pytest.mark.parametrize("name", [it for it in FAULTS if it not in OF_PODS])  # which have a page of their own
+@pytest.mark.parametrize("name", [it for it in FAULTS if it not in (*OF_PODS, *WITHOUT_PLAYBOOK)])
 def test_the_page_names_its_playbook_and_knows_whether_it_is_simulated(name):
     rows = [line.split("|") for line in (DOCS / "faults.md").read_text().splitlines() if line.startswith("|")]
     ((*_, simulated, playbook, _),) = [row for row in rows if f"`{name}`" in row[1]]

@@ -1,0 +1,39 @@
+"""A private copy as the environment of game days."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from chaos.audit.runner import Runner
+from chaos.engine.game import GameDay, Listener
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
+from chaos.planning.prepare import Prepared
+from chaos.systems.environment import Environment
+
+
+class CopyEnvironment(Environment):
+    """Plays on the running copy of a runner, with a target file that names it."""
+
+    def __init__(self, runner: Runner, targets: Path) -> None:
+        self._runner = runner
+        self._targets = targets
+        self._password: str | None = None
+
+    def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
+        prepared, self._password = self._runner.prepare(playbook, self._targets, seed, values)
+        return prepared
+
+    def game_day(
+        self,
+        prepared: Prepared,
+        options: RunOptions,
+        stop: StopRequest,
+        listener: Listener,
+        progress: Callable[[str, int, int], None],
+    ) -> GameDay:
+        return GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
+
+    def start_afresh(self) -> None:
+        self._runner.restart()

@@ -1,0 +1,230 @@
+"""``blackstart explore`` on a user's system: from its options to the search's result."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import secrets
+import shlex
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+from rich.console import Console
+
+from blackstart._shared.documents.source import read_text
+from blackstart._shared.documents.variables import Variables, settings
+from blackstart.claims import EXIT_CODES, Stop
+from blackstart.errors import Deviation, InputError, Interrupted
+from chaos.audit.environment import CopyEnvironment
+from chaos.audit.exploring import target_file_for
+from chaos.audit.runner import NamesNoCopy, targets_on
+from chaos.broken_pipe import signals_interrupt
+from chaos.commands.compose.options import TIMEOUT_S, Subject
+from chaos.commands.new_files import make_directory
+from chaos.commands.show import show_result
+from chaos.commands.terminal import console, results
+from chaos.engine.system import RunOptions
+from chaos.search.player import Player
+from chaos.search.record import RECORD, Record, Violation, read_record
+from chaos.search.schedules import Playbooks
+from chaos.search.search import Search
+from chaos.systems.environment import Environment
+from chaos.systems.external import file
+from chaos.systems.external.environment import TargetFileEnvironment
+from reports.phrases import counted, listed, span
+
+
+class Request(NamedTuple):
+    """The options of ``blackstart explore`` for a user's system."""
+
+    files: Sequence[Path]
+    targets: Path | None
+    seconds: float
+    seed: int | None
+    repeats: int
+    resume: Path | None
+    in_place: bool
+    reset: bool
+    values: Sequence[str]
+    journeys: list[Path]
+    profiles: list[str]
+    skipped: list[str]
+    allowed: list[str]
+    out: Path
+    as_json: bool
+
+    def compose_files(self) -> list[Path]:
+        """By default, those beside the target file."""
+        return list(self.files) or [self.targets.parent if self.targets else Path()]
+
+
+class Place(NamedTuple):
+    """Where a search plays."""
+
+    environment: Environment
+    path: Path
+    targets: file.TargetFile
+
+
+def explore(request: Request) -> int:
+    """Search, print the result, and return the exit code."""
+    _refuse_contradictions(request)
+    earlier = read_record(request.resume) if request.resume else None
+    name = time.strftime(f"%Y%m%dT%H%M%SZ-search-{secrets.token_hex(2)}", time.gmtime())
+    directory = request.resume or request.out / name
+    with signals_interrupt(), _place(request, directory) as place:
+        record = _record_for(request, place.path, earlier)
+        make_directory(directory)
+        assert place.targets.explore is not None
+        assert place.targets.load is not None
+        playbooks = Playbooks(place.targets.explore, place.targets.load, is_private=not request.in_place)
+        player = Player(place.environment, RunOptions(out=directory), request.values)
+        survives = [kind.action for kind in place.targets.explore.survives]
+        where = f"the running system in {place.path}" if request.in_place else "a private copy"
+        _say(f"seed {record.seed}: {listed(list(dict.fromkeys(survives)))} on {where}; results go to {directory}")
+        stop: Stop | None = Stop("aborted", "the search could not go on")
+        try:
+            Search(player, playbooks, record, directory, _say).run(request.seconds, request.repeats)
+            stop = None
+        except (KeyboardInterrupt, Interrupted):
+            stop = Stop("interrupted", "a person stopped it")
+        except Deviation as error:
+            stop = Stop("aborted", str(error))
+            _say(f"the search ends: {error}")
+        finally:
+            record.conclude(survives, stop)
+            record.write(directory)
+        # Before the copy is removed, which an impatient user may interrupt.
+        _show(record, request, place, directory, results(beside_json=request.as_json))
+        if request.as_json:
+            print((directory / RECORD).read_text().rstrip())
+    return EXIT_CODES[record.verdict]
+
+
+def _say(text: str) -> None:
+    console().print(text, markup=False, emoji=False, highlight=False, soft_wrap=True)
+
+
+def _refuse_contradictions(request: Request) -> None:
+    of_a_copy = request.files or request.profiles or request.skipped or request.allowed
+    if request.in_place and (of_a_copy or request.targets is None):
+        raise InputError("--in-place needs --targets, and goes with no Compose file or option for a private copy")
+    if request.reset and not request.in_place:
+        raise InputError("--reset is for --in-place; a private copy always starts afresh")
+    if request.journeys and request.targets:
+        raise InputError("--journey cannot go with --targets", hint="Name the journey in the target file's 'load'.")
+    if request.resume and request.seed is not None:
+        raise InputError("--seed cannot go with --resume, which goes on with the search's own")
+
+
+@contextmanager
+def _place(request: Request, directory: Path) -> Iterator[Place]:
+    if request.targets is None:
+        with _discovered(request, directory) as place:
+            yield place
+        return
+    path = request.targets
+    if request.in_place:
+        targets = _checked(file.load(path, Variables(os.environ, settings(request.values))), path)
+        yield Place(TargetFileEnvironment(path, _reset_of(targets, request)), path, targets)
+        return
+    try:
+        targets = _checked(targets_on("copy", path, request.values), path)
+    except NamesNoCopy as error:
+        raise InputError(
+            error.message, hint=f"{error.hint}\nOr, to break the running system itself: --in-place"
+        ) from None
+    subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
+    with subject.environment(path, request.values) as environment:
+        yield Place(environment, path, targets)
+
+
+@contextmanager
+def _discovered(request: Request, directory: Path) -> Iterator[Place]:
+    """A private copy, with a target file that is written for it unless the search has one."""
+    subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
+    traffic, _ = subject.traffic(None, None, None, request.journeys, None, None)
+    path = directory / "targets.yaml"
+    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, _):
+        if not path.exists():
+            texts = {**runner.layout.traffic.journeys, path.name: target_file_for(runner.layout, TIMEOUT_S)}
+            make_directory(directory)
+            for name, text in texts.items():
+                (directory / name).write_text(text, encoding="utf-8")
+        runner.restart()  # as for every later play: discovery has written to it
+        yield Place(CopyEnvironment(runner, path), path, _checked(targets_on("copy", path), path))
+
+
+def _checked(targets: file.TargetFile, path: Path) -> file.TargetFile:
+    if targets.explore is None:
+        hint = "Add, for example: explore: {survives: [crash, pause, partition, power-off]}"
+        raise InputError(f"{path} does not say which faults the system promises to survive", hint=hint)
+    if targets.load is None:
+        hint = "Add a 'load' with a client or a journey."
+        raise InputError(f"{path} has no load, so a search would judge nothing", hint=hint)
+    return targets
+
+
+def _reset_of(targets: file.TargetFile, request: Request) -> Sequence[str]:
+    assert targets.explore is not None
+    if request.reset and not targets.explore.reset:
+        raise InputError("--reset needs a command in the target file", hint="Add: explore: {reset: [./reset.sh]}")
+    if request.reset and targets.explore.reset:
+        _say(f"between two plays the system is WIPED by: {shlex.join(targets.explore.reset)}")
+        return targets.explore.reset
+    for kind in targets.explore.survives:
+        if kind.fault.permanent:
+            hint = "Leave it out of explore.survives, or use --reset or a private copy."
+            raise InputError(f"the damage of {kind.action} would add up from one schedule to the next", hint=hint)
+    return ()
+
+
+def _record_for(request: Request, targets: Path, earlier: Record | None) -> Record:
+    digest = hashlib.sha256(read_text(targets).encode()).hexdigest()
+    if earlier is None:
+        return Record(targets_digest=digest, seed=secrets.randbits(30) if request.seed is None else request.seed)
+    if earlier.targets_digest != digest:
+        raise InputError(f"{targets} is not the file of that search, or has changed", hint="Leave out --resume.")
+    return earlier
+
+
+def _show(record: Record, request: Request, place: Place, directory: Path, out: Console) -> None:
+    coverage = record.coverage
+    lines = [f"{counted(coverage.schedules, 'schedule')} in {span(record.seconds)}"]
+    lines[0] += f", {counted(coverage.operations, 'operation')} judged, {counted(coverage.elections, 'election')} seen"
+    lines += [f"{kind}: {_tally(counts)}" for kind, counts in sorted(coverage.faults.items())]
+    if coverage.moments:
+        lines.append(f"at telling moments: {_tally(coverage.moments)}")
+    if coverage.left_out:
+        lines.append(f"{counted(coverage.left_out, 'fault')} left out, for want of room, a target or a moment")
+    lines += [f"proved nothing: {play.run}: {play.why}" for play in record.inconclusive]
+    if record.violation is not None:
+        lines += _about(record.violation, request, place)
+    if record.violation is None or (place.environment.starts_afresh and not record.violation.is_finished):
+        lines.append(f"to go on, repeat the command with: --resume {shlex.quote(str(directory))}")
+    show_result(record.verdict, [record.why, *lines], out, wraps=False)
+
+
+def _tally(counts: dict[str, int]) -> str:
+    return ", ".join(f"{name} {count}" for name, count in sorted(counts.items(), key=lambda item: -item[1]))
+
+
+def _about(violation: Violation, request: Request, place: Place) -> Iterator[str]:
+    if place.environment.starts_afresh:
+        yield f"shrunk from {violation.first_faults} to {counted(len(violation.faults), 'fault')}:"
+    else:
+        yield "not shrunk: that needs a private copy, or --reset. The schedule:"
+    yield from (f"  {fault}" for fault in violation.faults)
+    if violation.played:
+        yield f"it fails in {violation.failed} of {violation.played} plays"
+    command = ["blackstart", "run", violation.playbook, "--targets", str(place.path)]
+    options = {"set": request.values, "profile": request.profiles, "skip": request.skipped, "allow": request.allowed}
+    if not request.in_place:
+        command += [f"--compose={path}" for path in request.compose_files()]
+    command += [f"--{name}={value}" for name, values in options.items() for value in values]
+    yield f"play it again: {shlex.join(command)}"
+    yield f"report: {violation.run}/report.html"

@@ -1,0 +1,62 @@
+"""``blackstart run --repeat``: one playbook several times, with shifted timing."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+
+import msgspec
+
+from blackstart.claims import Claim, Decision, Stop, decide
+from blackstart.errors import Deviation, Interrupted
+from chaos.broken_pipe import signals_interrupt
+from chaos.commands.show import show_result
+from chaos.commands.terminal import console, results
+from chaos.search.player import Play, Player
+from reports.phrases import counted
+
+
+def repeat(player: Player, playbook: str, seed: int, count: int, *, as_json: bool) -> int:
+    """Play, print the result, and return the exit code."""
+
+    def begins(number: int) -> None:
+        console().print(f"[{number} of {count}] playing", markup=False)
+
+    plays: list[Play] = []
+    stop = None
+    try:
+        with signals_interrupt():
+            for play in player.repeat(playbook, seed, count, begins):
+                plays.append(play)
+                show_result(play.verdict.verdict, play.verdict.why[:1], console())
+                # More faults would strike a system that is already in trouble.
+                if play.verdict.verdict == "aborted" and not player.environment.starts_afresh:
+                    raise Deviation(f"play {len(plays)} was aborted")
+    except (KeyboardInterrupt, Interrupted):
+        stop = Stop("interrupted", f"a person stopped it after {counted(len(plays), 'play')}")
+    except Deviation as error:
+        stop = Stop("aborted", str(error))
+    decision = verdict_on(plays, stop)
+    reports = [f"{play.verdict.verdict}: {play.run.report}" for play in plays if not play.has_passed]
+    show_result(decision.word, [decision.sentence, *reports], results(beside_json=as_json), wraps=False)
+    if as_json:
+        each = [{"verdict": play.verdict.verdict, "run": str(play.run.path)} for play in plays]
+        summary = {"schema": 1, "verdict": decision.word, "why": decision.sentence, "seed": seed, "plays": each}
+        print(json.dumps(summary | {"claims": msgspec.to_builtins(decision.claims)}))
+    return decision.exit_code
+
+
+def verdict_on(plays: Sequence[Play], stop: Stop | None) -> Decision:
+    failed = [play for play in plays if play.verdict.verdict == "failed"]
+    passed = [play for play in plays if play.has_passed]
+    total = counted(len(plays), "play")
+    claims = []
+    if failed:
+        claims.append(Claim("failures", "refuted", f"{len(failed)} of {total} failed", len(failed)))
+    if rest := len(plays) - len(failed) - len(passed):
+        claims.append(Claim("plays", "untested", f"{rest} of {total} proved nothing"))
+    if passed:
+        faults = sum(fault.effect == "confirmed" for play in passed for fault in play.verdict.faults)
+        text = f"{len(passed)} of {total} passed, with {counted(faults, 'fault')} in all"
+        claims.append(Claim("passes", "held", text, len(passed)))
+    return decide(claims, "The playbook", stop=stop)

@@ -1,0 +1,187 @@
+"""Draws the schedule of a ``random-faults`` action. Pure.
+
+Each schedule uses only a few of the kinds that it may (swarm testing; Groce and others, 2012): with all kinds in every
+schedule, one would keep undoing the state that another needs. A draw is aimed by role, not by name, so that it means
+the same on a system that has elected another leader.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from random import Random
+from typing import NamedTuple
+
+from blackstart.errors import InputError
+from blackstart.nodes import GroupView, NodeRef, select
+from chaos.planning.guard import assess, over_budget
+from chaos.planning.plan import harm_by
+from chaos.playbook.actions import FAULT_ACTIONS, FaultAction, RandomFaultsAction
+from chaos.playbook.model import Budget, TargetSpec
+from chaos.playbook.moments import Moment
+from chaos.playbook.survivable import Survivable
+
+KINDS_MAX = 3
+FAULTS_MAX = 500
+PATIENCE_S = 5.0
+"""Long enough for an election, whose winner may be the target."""
+MOMENT_S = 6.0
+AT_A_MOMENT, FOLLOWED_UP = 0.25, 0.4
+"""The shares of faults that wait for a write or a log line, and of those whose aftermath gets a fault of its own."""
+LEADER_WEIGHT, NODE_WEIGHT, OTHER_WEIGHT = 4, 2, 1
+
+
+class FaultSpace(NamedTuple):
+    """What a target file says about the schedules that may be drawn."""
+
+    survives: Sequence[Survivable] = ()
+    groups: Sequence[GroupView] = ()
+    """The roles that have a leader."""
+    moments: Sequence[Moment] = ()
+    """Those that can be observed."""
+
+
+class Aim(NamedTuple):
+    """A target set, with the nodes that it could be."""
+
+    spec: TargetSpec
+    example: Sequence[NodeRef]
+    weight: int
+
+
+class Drawn(NamedTuple):
+    kind: Survivable
+    aim: Aim
+    at_s: float
+    for_s: float
+    when: Moment | None = None
+
+    def as_action(self, number: int) -> FaultAction:
+        """With a target set of its own, which :func:`set_name` names."""
+        fields = {"name": f"{self.kind.action} {number}", "action": self.kind.action, "targets": set_name(number)}
+        timing = {"at": round(self.at_s, 1), "when": self.when, "patience": PATIENCE_S, "optional": True}
+        length = {} if self.kind.fault.permanent else {"for": round(self.for_s, 1)}
+        return FAULT_ACTIONS[self.kind.action].model_validate(fields | timing | length | {"with": self.kind.with_})
+
+
+def set_name(number: int) -> str:
+    return f"random-{number}"
+
+
+class Drawer:
+    """Draws faults for the ``members`` among a system's ``nodes``."""
+
+    def __init__(
+        self, members: Sequence[NodeRef], nodes: Sequence[NodeRef], budget: Budget, space: FaultSpace, rng: Random
+    ) -> None:
+        self._members = members
+        self._nodes = nodes
+        self._budget = budget
+        self._space = space
+        self._rng = rng
+
+    def schedule(self, action: RandomFaultsAction) -> list[Drawn]:
+        """The faults in the order of their times. Raises :class:`InputError` if one could never be drawn."""
+        options, end_s = action.with_, action.at + action.for_
+        kinds = self._swarm(options.faults or self._space.survives)
+        drawn: list[Drawn] = []
+
+        def draw(at_s: float, when: Moment | None) -> Drawn:
+            kind = self._rng.choice(kinds)
+            aims = self.aims(kind)
+            (aim,) = self._rng.choices(aims, [aim.weight for aim in aims])
+            for_s = self._rng.uniform(options.shortest, options.longest)
+            return Drawn(kind, aim, at_s, max(min(for_s, end_s - at_s), 0.1), when)
+
+        at_s = action.at
+        while not drawn or (at_s + options.shortest <= end_s and len(drawn) < FAULTS_MAX):
+            if sum(fault.at_s + fault.for_s > at_s for fault in drawn) < options.at_once:
+                drawn.append(draw(at_s, self._moment_of_its_own()))
+                aftermath = self._aftermath_of(drawn[-1])
+                if aftermath is not None and aftermath[0] + options.shortest <= end_s:
+                    drawn.append(draw(*aftermath))
+            at_s += self._rng.expovariate(1 / options.every)
+        return sorted(drawn, key=lambda fault: fault.at_s)
+
+    def _swarm(self, kinds: Sequence[Survivable]) -> list[Survivable]:
+        if not kinds:
+            hint = "List them in 'with: {faults: [crash, partition]}', or in explore.survives of the target file."
+            raise InputError("random-faults has no faults to draw from", hint=hint)
+        for kind in kinds:
+            self.aims(kind)  # whatever the seed
+        return self._rng.sample(kinds, self._rng.randint(1, min(KINDS_MAX, len(kinds))))
+
+    def _moment_of_its_own(self) -> Moment | None:
+        moments = [moment for moment in self._space.moments if moment.event not in ("election", "recovery")]
+        if not moments or self._rng.random() >= AT_A_MOMENT:
+            return None
+        return self._rng.choice(moments).model_copy(update={"within": MOMENT_S})
+
+    def _aftermath_of(self, cause: Drawn) -> tuple[float, Moment] | None:
+        """From when a further fault waits for what this one brings about, if one does."""
+        fault, observable = cause.kind.fault, {moment.event for moment in self._space.moments}
+        choices = []
+        if "election" in observable and cause.aim.spec.mode.startswith("leader-of") and fault.harm() != "none":
+            choices.append((cause.at_s + 0.1, Moment(event="election", within=MOMENT_S)))
+        if "recovery" in observable and fault.ends_process:
+            choices.append((cause.at_s + cause.for_s / 2, Moment(event="recovery", within=cause.for_s + MOMENT_S)))
+        if not choices or self._rng.random() >= FOLLOWED_UP:
+            return None
+        at_s, moment = self._rng.choice(choices)
+        return at_s, moment.model_copy(update={"within": round(moment.within)})
+
+    def aims(self, kind: Survivable) -> list[Aim]:
+        """Some target sets that a fault may have within the budget. Raises :class:`InputError` if there is none."""
+        candidates = select(kind.select, self._members)
+        if kind.fault.roles and any(node.role in kind.fault.roles for node in candidates):
+            candidates = [node for node in candidates if node.role in kind.fault.roles]
+        aims, objections = [], []
+        for aim in self._conceivable(candidates):
+            if objection := self._objection(kind, aim):
+                objections.append(objection)
+            else:
+                aims.append(aim)
+        if not aims:
+            why = objections[0] if objections else f"{', '.join(kind.select)} matches no node"
+            hint = "Leave it out, or change its 'select' or the budget."
+            raise InputError(f"{kind.action} can never be drawn: {why}", hint=hint)
+        return aims
+
+    def _conceivable(self, candidates: Sequence[NodeRef]) -> Iterator[Aim]:
+        leaderless = list(candidates)
+        for group in self._space.groups:
+            voters = [node for node in candidates if node.name in group.voters]
+            if len(voters) == len(group.voters):
+                leaderless = [node for node in leaderless if node not in voters]
+                yield from self._in_group(group.group, voters)
+        if leaderless:
+            yield _at([self._rng.choice(leaderless)], NODE_WEIGHT)
+        zones = sorted({node.az for node in candidates})
+        if 1 < len(zones) < len(candidates):
+            zone = self._rng.choice(zones)
+            yield _at([node for node in candidates if node.az == zone], OTHER_WEIGHT)
+        if len(candidates) > 1:
+            yield _at(candidates, OTHER_WEIGHT)
+
+    def _in_group(self, role: str, voters: Sequence[NodeRef]) -> Iterator[Aim]:
+        leader, follower = (
+            TargetSpec(select=[f"role={role}"], mode=f"{who}-of({role})") for who in ("leader", "follower")
+        )
+        yield Aim(leader, voters[:1], LEADER_WEIGHT)
+        if len(voters) > 1:
+            yield Aim(follower, voters[:1], OTHER_WEIGHT)
+        if len(voters) > 2:
+            yield _at(self._rng.sample(voters, len(voters) // 2 + 1), OTHER_WEIGHT)
+
+    def _objection(self, kind: Survivable, aim: Aim) -> str:
+        fault = kind.fault
+        try:
+            pairs = fault.pairs(aim.example, self._nodes, Random(0))
+        except InputError as error:
+            return error.message
+        harm = harm_by(fault, frozenset(node.name for node in aim.example), pairs, self._nodes)
+        impact = assess(harm, self._space.groups, {node.name: node for node in self._nodes})
+        return "; ".join(over_budget(impact, self._budget))
+
+
+def _at(nodes: Sequence[NodeRef], weight: int) -> Aim:
+    return Aim(TargetSpec(select=sorted(f"node={node.name}" for node in nodes)), nodes, weight)

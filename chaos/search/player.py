@@ -1,0 +1,76 @@
+"""Plays one playbook after the other, each on a system that starts afresh if it can."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from random import Random
+from typing import NamedTuple
+
+from blackstart.errors import Interrupted
+from chaos.engine.stop import StopRequest, signals
+from chaos.engine.system import RunOptions
+from chaos.planning.prepare import Prepared
+from chaos.planning.timing import shifted
+from chaos.systems.environment import Environment
+from reports.run_claims import OF_THE_PLATFORM
+from reports.rundir import RunDir, Verdict
+
+
+class Play(NamedTuple):
+    prepared: Prepared
+    run: RunDir
+    verdict: Verdict
+
+    @property
+    def violations(self) -> list[str]:
+        """The ids of the refuted claims about the system, the weightiest first."""
+        refuted = [claim.id for claim in self.verdict.claims if claim.state == "refuted" and claim.blocks]
+        return [name for name in refuted if name not in OF_THE_PLATFORM]
+
+    @property
+    def has_passed(self) -> bool:
+        return self.verdict.verdict == "passed"
+
+    def discard(self) -> None:
+        shutil.rmtree(self.run.path)
+
+
+class Player:
+    """``values`` are those of ``--set``."""
+
+    def __init__(self, environment: Environment, options: RunOptions, values: Sequence[str] = ()) -> None:
+        self.environment = environment
+        self.values = values
+        self._options = options
+        self._is_used = False
+
+    def prepare(self, playbook: str, seed: int | None) -> Prepared:
+        """Plan the next play. It holds only until the one after it is planned."""
+        if self._is_used:
+            self.environment.start_afresh()
+            self._is_used = False
+        return self.environment.prepare(playbook, seed, self.values)
+
+    def play(self, prepared: Prepared) -> Play:
+        """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it."""
+        self._is_used = True
+        stop = StopRequest()
+        with signals(stop):
+            game = self.environment.game_day(prepared, self._options, stop, _ignore, _ignore)
+            verdict = game.play()
+        if stop.ended == "interrupted" or stop.hurry.is_set():
+            raise Interrupted(stop.reason)
+        return Play(prepared, game.run, verdict)
+
+    def repeat(self, playbook: str, seed: int | None, count: int, begins: Callable[[int], object]) -> Iterator[Play]:
+        """Play a playbook as it is, and then with shifted timing. ``begins`` is told the number of each play."""
+        for number in range(1, count + 1):
+            begins(number)
+            prepared = self.prepare(playbook, seed)
+            seed = prepared.seed  # or the targets would change, too
+            yield self.play(prepared if number == 1 else shifted(prepared, Random(f"{seed}/repeat/{number}")))
+
+
+def _ignore(*_: object) -> None:
+    """Nobody watches the single plays."""

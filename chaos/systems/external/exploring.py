@@ -1,0 +1,28 @@
+"""The section ``explore`` of a target file."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from blackstart.options import Strict
+from chaos.faults.fields import Regex, or_name
+from chaos.playbook.model import Budget, LoadSpec
+from chaos.playbook.survivable import Survivable
+
+
+class Exploring(Strict):
+    """What random schedules may do to the system."""
+
+    survives: list[Survivable] = Field(
+        min_length=1, max_length=50, description="the only faults that are drawn", json_schema_extra=or_name
+    )
+    log_lines: list[Regex] = Field(
+        default=[], max_length=50, description="regular expressions for log lines at which faults also strike"
+    )
+    budget: Budget | None = Field(
+        default=None, description="the blast radius; by default none on a private copy, and else a playbook's"
+    )
+    load: LoadSpec | None = Field(default=None, description="as in a playbook; by default, what suits load.timeout")
+    reset: list[str] | None = Field(
+        default=None, min_length=1, description="for --reset: a command that wipes the system and starts it again"
+    )

@@ -1,0 +1,85 @@
+"""Searches on private copies of Debian's etcd, PostgreSQL and Redis, whose weak settings are known."""
+
+import json
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.systems.test_etcd import FILES
+from tests.helpers.blackstart import wait_until
+from tests.helpers.programs import needs
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.docker,
+    pytest.mark.root,
+    *map(needs, ("docker-compose", "etcd", "redis-server", "pg_createcluster")),
+]
+SEARCH = ("explore", "--targets", "targets.yaml", "--seed", "1")
+ON_A_COPY = ("--targets", "targets.yaml", "--compose", "compose.yaml")
+
+
+def set_up(project, system, **variables):
+    if system == "etcd":
+        for name, text in FILES.items():
+            (project.folder / name).write_text(text.replace("${IMAGE:-debian-etcd}", "${PYTHON_IMAGE}"))
+    else:
+        shutil.copytree(Path(__file__).with_name(system), project.folder, dirs_exist_ok=True)
+    with (project.folder / ".env").open("a") as file:
+        file.writelines(f"{name}={value}\n" for name, value in variables.items())
+    project.blackstart.cwd = project.folder
+    return project.blackstart
+
+
+def change(path, old, new):
+    assert old in path.read_text()
+    path.write_text(path.read_text().replace(old, new))
+
+
+def found(blackstart):
+    code, record = blackstart.call(*SEARCH, "--repeat", "0", "--json", timeout_s=1200)
+    assert code == 1, blackstart.said()
+    return record["violation"]
+
+
+def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
+    blackstart = set_up(project, "etcd")
+    assert sum(len(FILES[name].splitlines()) for name in ("targets.yaml", "bad-day.yaml")) <= 30
+    code, verdict = blackstart.call("run", "bad-day.yaml", *ON_A_COPY, "--json", timeout_s=300)
+    assert code == 0, blackstart.said()
+    assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"] * 4
+    assert "It met 4 faults in one play" in blackstart.said()
+    (report,) = project.folder.glob("runs/*/report.html")
+    assert "What the nodes logged" in report.read_text()
+
+
+def test_postgresql_without_synchronous_commit_loses_writes_through_one_fault(project):
+    blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off")
+    violation = found(blackstart)
+    assert (violation["kind"], len(violation["faults"])) == ("durability", 1)
+    code, repeated = blackstart.call("run", violation["playbook"], *ON_A_COPY, "--repeat", "3", "--json", timeout_s=600)
+    assert (code, len(repeated["plays"])) == (1, 3), blackstart.said()
+
+
+def test_sentinel_loses_writes_through_a_failover(project):
+    blackstart = set_up(project, "sentinel")
+    change(project.folder / "targets.yaml", "[crash, pause, partition]", "[partition]")
+    violation = found(blackstart)
+    assert violation["kind"] == "durability"
+    assert len(violation["faults"]) <= 2
+
+
+def test_a_search_stops_at_ctrl_c_and_goes_on(project):
+    blackstart = set_up(project, "postgresql")
+    process = blackstart.start(*SEARCH)
+    wait_until(lambda: any("injected" in path.read_text() for path in project.folder.rglob("events.jsonl")), 120)
+    process.send_signal(signal.SIGTERM)
+    process.communicate(timeout=120)
+    (path,) = project.folder.glob("runs/explore/*/search.json")
+    assert (process.returncode, json.loads(path.read_text())["verdict"]) == (3, "interrupted"), blackstart.said()
+    resume = ("--resume", str(path.parent), "--for", "1s", "--json")
+    code, record = blackstart.call(*SEARCH[:3], *resume, timeout_s=300)
+    assert (code, record["seed"], record["coverage"]["schedules"]) == (0, 1, 1), blackstart.said()
+    assert record["coverage"]["operations"] > 500

@@ -1,0 +1,52 @@
+"""The nodes' logs in the report."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart._shared.credentials import credentials_in, redacted
+from reports.render.logs import LINES_A_NODE, excerpts
+from reports.rundir import CheckResult, FaultRecord, Verdict
+
+FAULT = FaultRecord(name="cut", kind="partition", injected_s=10.0, healed_s=30.0)
+LOST = CheckResult(name="durability", result="failed", findings=[{"what": "lost", "invoked_s": 20.0}])
+
+
+def shown(directory, lines, checks=()):
+    text = "".join(f"1970-01-01T02:00:{second:02}.123456789+01:00 {line}\n" for second, line in lines)
+    (directory / "db.1.timed").write_text(text + "a line without a time\n")
+    evidence = SimpleNamespace(events=[{"t": 1.0, "wall": 3601.0}], run=SimpleNamespace(nodes=directory))
+    verdict = Verdict(verdict="failed", playbook="x", faults=[FAULT], checks=list(checks))
+    return {found.title: [(line.node, line.text) for line in found.lines] for found in excerpts(evidence, verdict)}
+
+
+def test_lines_are_shown_around_faults_and_violations_and_panics_wherever_they_are(tmp_path):
+    lines = [(2, "ready"), (11, "\x1b[31mlost a peer"), (20, "stepping down"), (31, "rolling back"), (50, "panic: oh")]
+    assert shown(tmp_path, lines, [LOST]) == {
+        "Panics and crashes": [("db.1", "panic: oh")],
+        "Around the first violation, at 20.0 s": [("db.1", "stepping down")],
+        "When 'cut' began, at 10.0 s": [("db.1", "lost a peer")],
+        "When 'cut' ended, at 30.0 s": [("db.1", "rolling back")],
+    }
+
+
+def test_a_chatty_node_does_not_fill_the_page(tmp_path):
+    repeated = [(11, f"retry {number}") for number in range(100)]
+    (lines,) = shown(tmp_path, repeated + [(12, "x" * number) for number in range(1, 100)]).values()
+    assert [text for _, text in lines[:2]] == ["retry 0", "x"]
+    assert len(lines) == LINES_A_NODE
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("logging in with sesame", "logging in with ***"),
+        ("opened by abracadabra", "opened by ***"),
+        ("dialling amqp://guest:unknown@mq/", "dialling amqp://guest:***@mq/"),
+        ("conninfo user=x password=unknown host=db", "conninfo user=x password=*** host=db"),
+        ("password authentication failed at http://db:5432/", "password authentication failed at http://db:5432/"),
+    ],
+)
+def test_credentials_are_removed(line, expected):
+    known = credentials_in({"DB_PASSWORD": "sesame", "USER": "logging"}, ["redis-server --requirepass abracadabra"])
+    assert redacted(line, list(known)) == expected

@@ -1,0 +1,174 @@
+"""Actions that wait for a moment, may be left out, or run a command."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart.errors import PlatformError
+from blackstart.fault import Spec
+from blackstart.nodes import NOTHING, GroupView, NodeRef
+from chaos.engine.method import Method
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import Targets
+from chaos.engine.view import View, WatchedGroup
+from chaos.nemesis.healing import heal_all
+from chaos.nemesis.journal import Journal
+from chaos.planning.plan import make_plan
+from chaos.playbook import parse
+from chaos.playbook.moments import Moment
+from chaos.systems.external.file import TargetRole
+from chaos.systems.external.health import TargetHealth
+from chaos.systems.external.moments import Moments
+from cluster.gameday.simulated.clock import VirtualTime
+from cluster.sim.simulation import Simulation
+from tests.helpers.platform.machines import PaperMachine, inject
+from tests.helpers.platform.smallest_system import Switches
+
+NODES = [NodeRef(name, "db", name, "") for name in "abc"]
+TARGETS = {"a": "{select: node=a}", "b": "{select: node=b}", "leader": "{select: all, mode: leader-of(db)}"}
+
+
+def played(*actions, moment_at_s=None, zones=3):
+    """Play power-offs on virtual time, where ``a`` leads. Returns when each reached a state, and the notes."""
+    method = "".join(f"\n  - {{action: power-off, {action}}}" for action in actions)
+    targets = ", ".join(f"{name}: {spec}" for name, spec in TARGETS.items() if f"targets: {name}" in method)
+    budget = f"safety: {{budget: {{az: {zones}, quorum-loss: any}}}}"
+    playbook = parse(f"title: x\ntargets: {{{targets}}}\n{budget}\nmethod:{method}", "x")
+    stop, states, notes = StopRequest(), {}, []
+    clock = VirtualTime(Simulation(1), stop)
+
+    def emit(event, **fields):
+        if event == "fault":
+            states[fields["name"], fields["state"]] = round(clock.now(), 1)
+        else:
+            notes.append(fields["text"])
+
+    def watch_for(moment):
+        return lambda: moment_at_s is not None and clock.now() >= moment_at_s
+
+    group = WatchedGroup(GroupView("db", "db", ("a", "b", "c"), "a"), True, 0, "")
+    watch = SimpleNamespace(view=View(frozenset("abc"), (group,)), roles={})
+    targets = Targets(NODES, watch, Switches(SimpleNamespace(off=[])), watch_for=watch_for)
+    ledger = SimpleNamespace(standing=lambda: NOTHING)
+    method = Method(playbook, make_plan(playbook, NODES, 1), targets, ledger, clock, emit, stop)
+    method.preflight()
+    method.play(clock)
+    return states, notes
+
+
+def test_a_fault_begins_at_its_moment_and_keeps_its_length():
+    states, _ = played("name: x, targets: a, at: 1s, for: 2s, when: election", moment_at_s=4)
+    assert (states["x", "injected"], states["x", "healed"]) == pytest.approx((4, 6), abs=0.11)
+
+
+def test_a_fault_whose_moment_does_not_come_is_left_out():
+    assert played("name: x, targets: a, for: 2s, when: {log: boom, within: 3s}")[0] == {
+        ("x", "skipped"): pytest.approx(3, abs=0.11)
+    }
+
+
+@pytest.mark.parametrize(("targets", "zones"), [("a", 3), ("leader", 3), ("b", 1)])
+def test_an_optional_fault_waits_for_a_free_target_and_for_the_budget(targets, zones):
+    first, second = "name: first, targets: a, for: 5s", f"name: x, targets: {targets}, at: 1s, for: 2s, optional: true"
+    states, _ = played(first, f"{second}, patience: 9s", zones=zones)
+    assert 5 <= states["x", "injected"] < 5.5
+    assert states["x", "healed"] == pytest.approx(states["x", "injected"] + 2)
+    states, _ = played(first, second, zones=zones)
+    assert [state for name, state in states if name == "x"] == ["skipped"]
+
+
+def test_what_a_fault_on_the_leader_disturbs_is_said_once():
+    assert played("name: x, targets: leader, for: 1s")[1] == ["'x' disturbs a; 0 of 1 groups lose their write quorum"]
+
+
+class Talking(PaperMachine):
+    """Its commands are ``set`` and ``unset``, and ``is-set``, which succeeds in between."""
+
+    def __init__(self, state_dir):
+        super().__init__(state_dir)
+        self.log, self.flags, self.leaders = b"", set(), set()
+
+    def output(self, node, since_wall_s):
+        return self.log
+
+    def execute(self, node, argv, timeout_s):
+        known = {"set": self.flags.add, "unset": self.flags.discard}
+        if argv[0] in known:
+            known[argv[0]](argv[1])
+            return 0, ""
+        succeeds = node in self.leaders if argv[0] == "leads" else argv[0] == "is-set" and argv[1] in self.flags
+        return (0, "") if succeeds else (1, "no\n")
+
+
+def command(machine, run="set", confirm="is-set", undo="unset"):
+    lists = {name: [word, "{node}"] for name, word in {"run": run, "confirm": confirm, "undo": undo}.items()}
+    return inject(machine, "command", Spec("x", ("a", "b"), {**lists, "timeout": 0.01}))
+
+
+def test_a_command_is_confirmed_and_undone_from_the_journal(tmp_path):
+    machine = Talking(tmp_path)
+    fault = command(machine)
+    assert (fault.verify().state, machine.flags) == ("confirmed", {"a", "b"})
+    heal_all(machine, Journal(tmp_path))
+    assert machine.flags == set()
+
+
+@pytest.mark.parametrize("broken", ["run", "confirm"])
+def test_a_command_that_fails_is_not_confirmed(tmp_path, broken):
+    assert command(Talking(tmp_path), **{broken: "other"}).verify() == (
+        "not-confirmed",
+        "a: other ended with 1: no; b: other ended with 1: no",
+    )
+
+
+def test_an_undo_that_fails_stays_in_the_journal(tmp_path):
+    with pytest.raises(PlatformError, match="other ended with 1"):
+        command(Talking(tmp_path), undo="other").heal()
+    assert len(Journal(tmp_path).entries()) == 1
+
+
+@pytest.fixture
+def watched(tmp_path):
+    """A machine on which ``a`` leads, its health, and a function that polls all nodes."""
+    machine = Talking(tmp_path)
+    machine.leaders = {"a"}
+    machine.address = lambda node: "127.0.0.1"
+    health = TargetHealth(machine, {"db": TargetRole(leader={"command": ["leads"]})}, lambda *_, **__: None)
+
+    def poll():
+        for node in machine.nodes:
+            health.poll(node)
+
+    poll()
+    return machine, health, poll
+
+
+def test_moments_come_only_with_a_change(watched):
+    machine, health, poll = watched
+    machine.log = b"voted for a\n"
+    wanted = (Moment(event="election"), Moment(event="recovery"), Moment(log="^voted"))
+    watches = [Moments(machine, health, None).watch_for(moment) for moment in wanted]
+
+    def have_come():
+        poll()
+        return [has_come() for has_come in watches]
+
+    assert have_come() == [False, False, False]
+    machine.stop("a")
+    assert have_come() == [True, False, False]
+    machine.log += b"voted for b\n"
+    machine.leaders = {"b"}
+    machine.start("a")
+    assert have_come() == [True, True, True]
+
+
+def test_a_successor_counts_as_the_leader_and_a_leader_that_returns_does_not(watched):
+    machine, health, poll = watched
+    machine.leaders.add("b")
+    poll()
+    assert health.leaders() == ["b"]
+    machine.stop("a")
+    poll()
+    machine.start("a")
+    poll()
+    assert health.leaders() == ["b"]

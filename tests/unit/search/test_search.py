@@ -1,0 +1,205 @@
+"""A search on a system whose verdicts a function gives."""
+
+import itertools
+import json
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from blackstart.claims import Claim, Stop
+from blackstart.errors import Deviation, InputError, Interrupted
+from blackstart.nodes import GroupView, NodeRef
+from chaos.commands.repeat import verdict_on
+from chaos.planning.plan import make_plan
+from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.planning.random_faults import FaultSpace
+from chaos.planning.series import unroll
+from chaos.playbook import load
+from chaos.search.player import Play, Player
+from chaos.search.record import Record, read_record
+from chaos.search.schedules import Playbooks, schedule_of
+from chaos.search.search import Search
+from chaos.systems.external.exploring import Exploring
+from chaos.systems.external.file import OwnLoad
+from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
+
+NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)]
+EXPLORING = Exploring(survives=["crash", "pause", "partition"])
+SPACE = FaultSpace(EXPLORING.survives, [GroupView("member", "member", ("m1", "m2", "m3"), None)])
+SUBJECT = ExternalTarget("x", "etcd", None, None, None, 0, [], False, [], "", SPACE)
+
+
+class Pretender(Player):
+    """``judge(schedule)`` gives a verdict's word, or the strike that loses a write."""
+
+    def __init__(self, directory, judge, *, starts_afresh=True):
+        self.environment = SimpleNamespace(starts_afresh=starts_afresh)
+        self.directory, self.judge = directory, judge
+        self.schedules = []
+
+    def prepare(self, playbook, seed):
+        written, path = load(playbook)
+        seed = written.seed if seed is None else seed
+        unrolled = unroll(written, NODES, seed, SPACE)
+        return Prepared(unrolled, path, SUBJECT, path, seed, False, make_plan(unrolled, NODES, seed), (), {})
+
+    def play(self, prepared):
+        schedule = schedule_of(prepared.playbook)
+        self.schedules.append(schedule)
+        outcome = self.judge(schedule)
+        word = outcome if isinstance(outcome, str) else "failed"
+        faults = []
+        for strike in schedule:
+            times = {"injected_s": strike.action.at, "healed_s": strike.action.at + strike.for_s}
+            faults.append(FaultRecord(name=strike.action.name, kind=strike.action.action, effect="confirmed", **times))
+        checks, claims = [], []
+        if word == "failed":
+            finding = {"what": "lost", "invoked_s": outcome.action.at + 0.5}
+            checks = [CheckResult(name="durability", result="failed", findings=[finding])]
+            claims = [Claim("durability", "refuted", "a write was lost", 1)]
+        evidence = {"faults": faults, "checks": checks, "claims": claims, "load": LoadSummary(operations=10)}
+        verdict = Verdict(verdict=word, playbook="x", why=[word], **evidence)
+        run = RunDir.create(self.directory, f"play-{len(self.schedules)}", prepared.seed)
+        run.write_plan(Plan(playbook="x"))
+        run.write_verdict(verdict)
+        return Play(prepared, run, verdict)
+
+
+def search(directory, judge, record=None, seconds=60, **options):
+    player = Pretender(directory, judge, **options)
+    record = record or Record(targets_digest="", seed=1)
+    playbooks = Playbooks(EXPLORING, OwnLoad(client="etcd"), is_private=True)
+    Search(player, playbooks, record, directory, lambda text: None).run(seconds, 10)
+    record.conclude(["crash", "pause", "partition"], None)
+    return record, player
+
+
+def a_long_cut_of_the_leader(schedule):
+    for strike in schedule:
+        if (strike.action.action, strike.targets.mode) == ("partition", "leader-of(member)") and strike.for_s >= 3:
+            return strike
+    return "passed"
+
+
+def saved(record):
+    return schedule_of(load(record.violation.playbook)[0])
+
+
+@pytest.mark.parametrize("seed", [1, 100, 200])
+def test_a_violation_is_shrunk_to_its_cause_in_a_few_plays(tmp_path, seed):
+    record, player = search(tmp_path, a_long_cut_of_the_leader, Record(targets_digest="", seed=seed))
+    (strike,) = saved(record)
+    assert a_long_cut_of_the_leader([strike]) == strike
+    assert strike.action.at == 0
+    assert strike.for_s < 6
+    assert (record.verdict, record.violation.failed, record.violation.played) == ("failed", 10, 10)
+    assert len(player.schedules) - record.drawn - 10 <= 6
+    assert Path(record.violation.run).is_dir()
+
+
+def test_two_faults_that_are_both_needed_stay(tmp_path):
+    def judge(schedule):
+        kinds = {strike.action.action for strike in schedule}
+        return schedule[-1] if {"crash", "pause"} <= kinds else "passed"
+
+    record, _ = search(tmp_path, judge)
+    assert sorted(strike.action.action for strike in saved(record)) == ["crash", "pause"]
+
+
+def test_a_schedule_that_failed_by_luck_gives_way_to_a_larger_one(tmp_path):
+    lucky = itertools.count()
+
+    def judge(schedule):
+        return schedule[0] if len(schedule) > 1 or next(lucky) == 0 else "passed"
+
+    record, _ = search(tmp_path, judge)
+    assert len(saved(record)) > 1
+    assert record.violation.failed == 10
+
+
+def test_a_fault_that_is_barely_long_enough_is_made_longer(tmp_path):
+    lucky = itertools.count()
+
+    def judge(schedule):
+        is_short = len(schedule) == 1 and schedule[0].for_s < 4
+        return "passed" if is_short and next(lucky) >= 2 else schedule[0]
+
+    record, _ = search(tmp_path, judge)
+    (strike,) = saved(record)
+    assert next(lucky) > 2, "a shorter one has failed twice, and was then played in vain"
+    assert strike.for_s > 4
+    assert record.violation.failed == 10
+
+
+def test_without_a_fresh_start_nothing_is_played_after_a_violation(tmp_path):
+    record, player = search(tmp_path, a_long_cut_of_the_leader, starts_afresh=False)
+    assert saved(record) == player.schedules[-1]
+    assert (len(player.schedules), record.violation.played) == (record.drawn, 0)
+
+
+def stopping_at(play, judge):
+    plays = itertools.count(1)
+
+    def judged(schedule):
+        if next(plays) == play:
+            raise Interrupted("Ctrl-C")
+        return judge(schedule)
+
+    return judged
+
+
+def test_an_interrupted_search_goes_on_with_the_next_schedule(tmp_path):
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(4, lambda schedule: "passed"))
+    record = read_record(tmp_path)
+    assert (record.drawn, record.coverage.schedules, record.coverage.operations) == (3, 3, 30)
+    assert "leader of member" in json.dumps(record.coverage.faults)
+    record.conclude([], Stop("interrupted", "Ctrl-C"))
+    assert record.verdict == "interrupted"
+    _, player = search(tmp_path, lambda schedule: schedule[0], record)
+    assert player.schedules[0] == schedule_of(player.prepare(str(tmp_path / "random.yaml"), 4).playbook)
+
+
+def test_interrupted_shrinking_goes_on(tmp_path):
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(2, lambda schedule: schedule[0]))
+    record, _ = search(tmp_path, lambda schedule: schedule[0], read_record(tmp_path))
+    assert (record.drawn, len(saved(record)), record.violation.is_finished) == (1, 1, True)
+
+
+def test_a_play_that_proved_nothing_keeps_the_search_from_passing(tmp_path):
+    words = iter(["passed", "invalid", "passed"])
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(4, lambda schedule: next(words)))
+    record = read_record(tmp_path)
+    record.conclude([], None)
+    assert (record.verdict, record.coverage.schedules, len(record.inconclusive)) == ("invalid", 2, 1)
+
+
+def test_a_search_gives_up_on_plays_that_prove_nothing_and_never_passes_without_any(tmp_path):
+    with pytest.raises(Deviation, match="3 plays in a row"):
+        search(tmp_path, lambda schedule: "invalid")
+    assert search(tmp_path, lambda schedule: "passed", seconds=0)[0].verdict == "invalid"
+
+
+@pytest.mark.parametrize(("text", "problem"), [(None, "cannot read"), ("{", "is damaged")])
+def test_a_record_that_cannot_be_read(tmp_path, text, problem):
+    if text:
+        (tmp_path / "search.json").write_text(text)
+    with pytest.raises(InputError, match=problem):
+        read_record(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("words", "sentence"),
+    [
+        ("passed passed", "The playbook passed: 2 of 2 plays passed, with 2 faults in all."),
+        ("passed failed invalid", "The playbook failed: 1 of 3 plays failed; gaps: untested:plays."),
+        ("passed aborted", "The playbook was not fully tested: 1 of 2 plays proved nothing"),
+    ],
+)
+def test_the_verdict_on_repeated_plays(words, sentence):
+    faults = [FaultRecord(name="x", kind="crash", effect="confirmed")]
+    plays = [Play(None, None, Verdict(verdict=word, playbook="x", faults=faults)) for word in words.split()]
+    assert verdict_on(plays, None).sentence.startswith(sentence)

@@ -7,13 +7,16 @@ from collections.abc import Iterable, Iterator, Mapping
 
 LENGTH_MIN = 4
 """Replacing shorter ones would garble ordinary words."""
-NAME = re.compile("PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL", re.IGNORECASE)
+NAME = re.compile("PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL|AUTH$", re.IGNORECASE)
+SWITCHES = {"true", "false", "none"}
+"""The values of variables such as ALLOW_EMPTY_PASSWORD."""
 INSIDE = re.compile(
-    r""":([^@\s:/]+)@ | (?:password|pwd|requirepass|token)[=\ ]+['"]?([^\s'";&]+) | \s-p['"]?([^\s'"]+)""",
+    r""":([^@\s:/]+)@ | (?:password|pwd|requirepass|masterauth|token)[=\ ]+['"]?([^\s'";&]+) | \s-p['"]?([^\s'"]+)""",
     re.IGNORECASE | re.VERBOSE,
 )
 UNMISTAKABLE = re.compile(
-    r"""(://[^\s:/@]*:)[^@\s/]+(?=@)|((?:password|secret|token)=['"]?)[^\s'";&]+""", re.IGNORECASE
+    r"""(://[^\s:/@]*:)[^@\s/]+(?=@) | ((?:password|secret|token)['"]?(?:=|:\ ?)['"]?|\bBearer\ )[^\s'";&]+""",
+    re.IGNORECASE | re.VERBOSE,
 )
 """A credential that shows by its place, whatever its value."""
 
@@ -37,6 +40,6 @@ def _inside(text: str) -> Iterator[str]:
 def redacted(text: str, credentials: Iterable[str]) -> str:
     # The longest first, because it may contain a shorter one.
     for credential in sorted(credentials, key=len, reverse=True):
-        if len(credential) >= LENGTH_MIN:
+        if len(credential) >= LENGTH_MIN and credential.lower() not in SWITCHES:
             text = text.replace(credential, "***")
     return UNMISTAKABLE.sub(r"\1\2***", text)

@@ -35,5 +35,9 @@ class CopyEnvironment(Environment):
     ) -> GameDay:
         return GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
 
+    @property
+    def starts_afresh(self) -> bool:
+        return True
+
     def start_afresh(self) -> None:
         self._runner.restart()

@@ -29,9 +29,7 @@ def repeat(player: Player, playbook: str, seed: int, count: int, *, as_json: boo
             for play in player.repeat(playbook, seed, count, begins):
                 plays.append(play)
                 show_result(play.verdict.verdict, play.verdict.why[:1], console())
-                # More faults would strike a system that is already in trouble.
-                if play.verdict.verdict == "aborted" and not player.environment.starts_afresh:
-                    raise Deviation(f"play {len(plays)} was aborted")
+                player.refuse_to_follow(play)
     except (KeyboardInterrupt, Interrupted):
         stop = Stop("interrupted", f"a person stopped it after {counted(len(plays), 'play')}")
     except Deviation as error:

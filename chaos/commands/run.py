@@ -47,6 +47,7 @@ NotifyOption = Annotated[
 SilenceOption = Annotated[
     bool, typer.Option("--silence", help="Silence the expected alarms in the Alertmanagers of --notify.")
 ]
+JsonOption = Annotated[bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")]
 RepeatOption = Annotated[
     int | None,
     typer.Option("--repeat", min=1, max=1000, help="Play it so often, with shifted timing, and count the failures."),
@@ -64,10 +65,10 @@ def run(
     values: ValuesOption = None,
     accept: AcceptOption = None,
     out: Annotated[Path, typer.Option(help="Where the run's directory goes.")] = Path("runs"),
-    as_json: Annotated[
-        bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")
+    as_json: JsonOption = False,
+    dry: Annotated[
+        bool, typer.Option("--dry", help="Print the plan and stop; only a private copy is started.")
     ] = False,
-    dry: Annotated[bool, typer.Option("--dry", help="Print the plan and stop: nothing is touched.")] = False,
     plant: Annotated[str | None, typer.Option(help="Run with a seeded bug; blackstart plants lists them.")] = None,
     no_human: Annotated[bool, typer.Option("--no-human", help="Never prompt for input.")] = False,
     keep: Annotated[bool, typer.Option("--keep", help="Leave the cluster up at the end.")] = False,
@@ -101,6 +102,8 @@ def run(
     options = RunOptions(out=out, keep=keep, accepted=accept or ())
     if planted is not None:
         options = replace(options, plant=planted.name, plant_path=planted.path)
+    if not dry and out.exists() and not out.is_dir():
+        raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     with ExitStack() as stack:
         if compose and targets:
             from chaos.commands.compose.options import Subject
@@ -115,10 +118,10 @@ def run(
         _announce(prepared, planted, people, as_json=dry and as_json)
         if dry:
             return
-        if out.exists() and not out.is_dir():
-            raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
         environment.confirm(force=force)
         if repeats:
+            if not no_human and any(action.kind == "human" for action in prepared.plan.actions):
+                raise InputError("--repeat cannot ask a person", hint="Use --no-human to go on without the answer.")
             player = Player(environment, options, values or ())
             raise typer.Exit(repeat(player, playbook, prepared.seed, repeats, as_json=as_json))
         finish(*play(environment, prepared, options, people, audience, no_human=no_human), as_json=as_json)

@@ -75,7 +75,8 @@ def leading(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -
 def following(chosen: Sequence[NodeRef], what: str, groups: Sequence[GroupView]) -> list[NodeRef]:
     """The nodes among ``chosen`` that vote in groups of table ``what`` (or the group of that name), and lead none."""
     named = [group for group in groups if what in (group.table, group.group)]
-    followers = {voter for group in named for voter in group.voters} - {group.leader for group in named}
+    # While a group has no leader, any voter may be the next.
+    followers = {voter for group in named if group.leader for voter in group.voters} - {group.leader for group in named}
     return [node for node in chosen if node.name in followers]
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 from typing import NamedTuple
 
-from blackstart.errors import Interrupted
+from blackstart.errors import Deviation, Interrupted
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import Prepared
@@ -37,13 +37,15 @@ class Play(NamedTuple):
 
 
 class Player:
-    """``values`` are those of ``--set``."""
+    """``values`` are those of ``--set``. ``is_used`` says that the system has been played on already."""
 
-    def __init__(self, environment: Environment, options: RunOptions, values: Sequence[str] = ()) -> None:
+    def __init__(
+        self, environment: Environment, options: RunOptions, values: Sequence[str] = (), *, is_used: bool = False
+    ) -> None:
         self.environment = environment
         self.values = values
         self._options = options
-        self._is_used = False
+        self._is_used = is_used
 
     def prepare(self, playbook: str, seed: int | None) -> Prepared:
         """Plan the next play. It holds only until the one after it is planned."""
@@ -62,6 +64,11 @@ class Player:
         if stop.ended == "interrupted" or stop.hurry.is_set():
             raise Interrupted(stop.reason)
         return Play(prepared, game.run, verdict)
+
+    def refuse_to_follow(self, play: Play) -> None:
+        """Raise :class:`Deviation` if further faults would strike a system that is in trouble, or still has one."""
+        if play.verdict.ended != "completed" and not self.environment.starts_afresh:
+            raise Deviation(f"a play did not complete, and the system does not start afresh: see {play.run.report}")
 
     def repeat(self, playbook: str, seed: int | None, count: int, begins: Callable[[int], object]) -> Iterator[Play]:
         """Play a playbook as it is, and then with shifted timing. ``begins`` is told the number of each play."""

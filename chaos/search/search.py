@@ -63,6 +63,7 @@ class Search:
             record.seconds = round(earlier_s + time.monotonic() - began_s, 1)
             inconclusive = 0 if self._take(play) else inconclusive + 1
             record.write(self._directory)
+            self._player.refuse_to_follow(play)
             if inconclusive == INCONCLUSIVE_MAX:
                 raise Deviation(f"{INCONCLUSIVE_MAX} plays in a row proved nothing")
 

@@ -48,8 +48,10 @@ class AdHocTarget(ABC):
 class Environment(ABC):
     """Plans and builds the game days of one command."""
 
-    starts_afresh = True
-    """Whether a game day after :meth:`start_afresh` meets nothing of the earlier ones."""
+    @property
+    @abstractmethod
+    def starts_afresh(self) -> bool:
+        """Whether a game day after :meth:`start_afresh` meets nothing of the earlier ones."""
 
     @abstractmethod
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:

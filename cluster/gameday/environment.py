@@ -51,6 +51,10 @@ class ClusterEnvironment(Environment):
     def __post_init__(self) -> None:
         check_runtime(self.runtime)
 
+    @property
+    def starts_afresh(self) -> bool:
+        return self.cluster is None
+
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         runtime, running, nodes = self.runtime, None, []
         if self.cluster is not None:

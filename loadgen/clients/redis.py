@@ -27,6 +27,8 @@ CONSUMING = BLOCKING | {"lpop", "rpop", "lmove", "lmpop", "rpoplpush", "zpopmin"
 QUEUEING = CONSUMING | {"lpush", "rpush", "xadd", "xgroup"}
 STRUCTURING = {"hset", "hmset", "hsetnx", "hincrby", "sadd", "zadd", "zincrby", "append", "json.set"}
 WATCH_S = 1.0
+REFUSAL = re.compile(r"(OOM )?command not allowed when|MISCONF|NOREPLICAS|(MASTERDOWN )?Link with MASTER|WRONGTYPE")
+"""The driver removes the codes that it knows."""
 
 
 class Redis(StoreClient):
@@ -77,8 +79,9 @@ class Redis(StoreClient):
     def is_refusal(self, error: Exception) -> bool:
         import redis
 
-        # Every operation makes one change at most, as its last step.
-        return isinstance(error, redis.ResponseError | redis.BusyLoadingError)
+        # Not every error reply: a proxy also answers with one when its own request has timed out.
+        known = (redis.ReadOnlyError, redis.BusyLoadingError, redis.exceptions.NoPermissionError)
+        return isinstance(error, known) or (isinstance(error, redis.ResponseError) and bool(REFUSAL.match(str(error))))
 
     def read(self, key: str) -> str | None:
         value: str | None = self.connection.get(key)

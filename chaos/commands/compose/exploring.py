@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
 from rich.console import Console
 
 from blackstart._shared.documents.source import read_text
@@ -82,7 +83,8 @@ def explore(request: Request) -> int:
         assert place.targets.explore is not None
         assert place.targets.load is not None
         playbooks = Playbooks(place.targets.explore, place.targets.load, is_private=not request.in_place)
-        player = Player(place.environment, RunOptions(out=directory), request.values)
+        is_used = request.in_place and earlier is not None
+        player = Player(place.environment, RunOptions(out=directory), request.values, is_used=is_used)
         survives = [kind.action for kind in place.targets.explore.survives]
         where = f"the running system in {place.path}" if request.in_place else "a private copy"
         _say(f"seed {record.seed}: {listed(list(dict.fromkeys(survives)))} on {where}; results go to {directory}")
@@ -189,7 +191,7 @@ def _record_for(request: Request, targets: Path, earlier: Record | None) -> Reco
         return Record(targets_digest=digest, seed=secrets.randbits(30) if request.seed is None else request.seed)
     if earlier.targets_digest != digest:
         raise InputError(f"{targets} is not the file of that search, or has changed", hint="Leave out --resume.")
-    return earlier
+    return msgspec.structs.replace(earlier, verdict="interrupted", why="", claims=[])  # until it has ended again
 
 
 def _show(record: Record, request: Request, place: Place, directory: Path, out: Console) -> None:

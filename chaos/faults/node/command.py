@@ -9,6 +9,7 @@ from typing import Annotated, Any, ClassVar
 
 from pydantic import Field
 
+from blackstart._shared.credentials import redacted
 from blackstart.change import Change, Effect, Lease, step
 from blackstart.errors import FaultRefused, PlatformError
 from blackstart.fault import Fault, Spec
@@ -102,7 +103,8 @@ def _failure(machine: Machine, node: str, argv: Sequence[str], timeout_s: float)
         return f"{argv[0]} could not be run: {error}"
     if code == 0:
         return ""
-    return f"{argv[0]} ended with {code}: {' '.join(output.split())[-SHOWN_CHARACTERS:]}".removesuffix(": ")
+    said = " ".join(redacted(output, machine.credentials(node)).split())
+    return f"{argv[0]} ended with {code}: {said[-SHOWN_CHARACTERS:]}".removesuffix(": ")
 
 
 def undo_command(machine: Machine, node: str, argv: Sequence[str], timeout_s: float) -> None:

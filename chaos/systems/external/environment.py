@@ -24,8 +24,11 @@ class TargetFileEnvironment(Environment):
     def __init__(self, path: Path, reset: Sequence[str] = ()) -> None:
         """``reset`` is a command that wipes the system and starts it again."""
         self.path = path
-        self.starts_afresh = bool(reset)
         self._reset = reset
+
+    @property
+    def starts_afresh(self) -> bool:
+        return bool(self._reset)
 
     def start_afresh(self) -> None:
         from chaos.engine.probes.asking import execute_here

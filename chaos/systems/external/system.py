@@ -184,9 +184,15 @@ class ExternalSystem(InstrumentedSystem):
         # A password that is also a node's name or role stays, or no line could be read.
         secrets -= {*nodes, *(node.role for node in nodes.values())}
         for name in nodes:
-            for suffix, read in ((".err", self.machine.output), (TIMED, self.machine.timed_output)):
-                if output := read(name, since_wall_s):
-                    text = redacted(output.decode(errors="replace"), secrets)
+            plain = self.machine.output(name, since_wall_s).decode(errors="replace")
+            timed = self.machine.timed_output(name, since_wall_s).decode(errors="replace")
+            lines = [line.partition(" ") for line in timed.split("\n") if line]
+            texts = {
+                ".err": redacted(plain, secrets),
+                TIMED: "".join(f"{moment} {redacted(text, secrets)}\n" for moment, _, text in lines),
+            }
+            for suffix, text in texts.items():
+                if text:
                     (self.records.run.nodes / f"{name}{suffix}").write_text(text, encoding="utf-8")
 
     def live_checks(self) -> list[CheckResult]:

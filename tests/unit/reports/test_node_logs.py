@@ -44,6 +44,7 @@ def test_a_chatty_node_does_not_fill_the_page(tmp_path):
         ("opened by abracadabra", "opened by ***"),
         ("dialling amqp://guest:unknown@mq/", "dialling amqp://guest:***@mq/"),
         ("conninfo user=x password=unknown host=db", "conninfo user=x password=*** host=db"),
+        ('{"password":"unknown","n":1} with Bearer abc.def', '{"password":"***","n":1} with Bearer ***'),
         ("password authentication failed at http://db:5432/", "password authentication failed at http://db:5432/"),
     ],
 )

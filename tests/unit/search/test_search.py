@@ -59,7 +59,8 @@ class Pretender(Player):
             checks = [CheckResult(name="durability", result="failed", findings=[finding])]
             claims = [Claim("durability", "refuted", "a write was lost", 1)]
         evidence = {"faults": faults, "checks": checks, "claims": claims, "load": LoadSummary(operations=10)}
-        verdict = Verdict(verdict=word, playbook="x", why=[word], **evidence)
+        ended = "aborted" if word == "aborted" else "completed"
+        verdict = Verdict(verdict=word, playbook="x", why=[word], ended=ended, **evidence)
         run = RunDir.create(self.directory, f"play-{len(self.schedules)}", prepared.seed)
         run.write_plan(Plan(playbook="x"))
         run.write_verdict(verdict)
@@ -136,6 +137,12 @@ def test_without_a_fresh_start_nothing_is_played_after_a_violation(tmp_path):
     record, player = search(tmp_path, a_long_cut_of_the_leader, starts_afresh=False)
     assert saved(record) == player.schedules[-1]
     assert (len(player.schedules), record.violation.played) == (record.drawn, 0)
+
+
+def test_a_running_system_is_left_alone_after_an_aborted_play(tmp_path):
+    with pytest.raises(Deviation, match="does not start afresh"):
+        search(tmp_path, lambda schedule: "aborted", starts_afresh=False)
+    assert read_record(tmp_path).drawn == 1
 
 
 def stopping_at(play, judge):

@@ -72,6 +72,7 @@ def client_error(status):
         ("mariadb", pymysql.OperationalError(1213, "Deadlock"), pymysql.OperationalError(2013, "Lost connection")),
         ("postgres", psycopg.errors.ReadOnlySqlTransaction(), psycopg.errors.AdminShutdown()),
         ("redis", redis.ReadOnlyError(), redis.TimeoutError()),
+        ("redis", redis.ResponseError("NOREPLICAS Not enough"), redis.ResponseError("upstream failure")),
         ("etcd", Etcd3Exception("etcdserver: too many requests"), Etcd3Exception("etcdserver: request timed out")),
         ("memcached", pymemcache.MemcacheClientError(), pymemcache.MemcacheServerError()),
         ("rabbitmq", pika.exceptions.UnroutableError([]), pika.exceptions.NackError([])),

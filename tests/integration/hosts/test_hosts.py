@@ -236,6 +236,7 @@ def test_a_fault_by_hand_outlasts_its_command_but_not_the_stop(lab, tmp_path, ca
     ],
 )
 def test_plan_refuses(lab, tmp_path, capsys, role, why):
+    assert wait_until(lambda: lab.condition("a")[1], 20), "an earlier test may have left its store starting"
     before = lab.condition("a")
     assert cli.run(["plan", str(DAY), "--targets", str(lab.targets(tmp_path, **role))]) == 2
     assert why in " ".join(capsys.readouterr().err.split())

@@ -94,7 +94,8 @@ def test_four_kinds_of_rule(running):
     assert [outcome(verdict, "ShopDown")[key] for key in ("result", "measured")] == ["unknown", "only pending"]
     assert "had no series from" in max(running.blackstart.home.rglob("report.html")).read_text()
 
-    code, verdict = play(running, "crash", "cache", {})
+    # Not a crash: while a container starts, connections to it time out, which does slow customers down.
+    code, verdict = play(running, "connection-reset", "cache", {})
     assert (code, verdict["alerts"]["faults"][0]["grade"]) == (0, "noise")
 
 

@@ -15,6 +15,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.docker,
     pytest.mark.root,
+    pytest.mark.timeout(1500),
     *map(needs, ("docker-compose", "etcd", "redis-server", "pg_createcluster")),
 ]
 SEARCH = ("explore", "--targets", "targets.yaml", "--seed", "1")
@@ -56,7 +57,8 @@ def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
 
 
 def test_postgresql_without_synchronous_commit_loses_writes_through_one_fault(project):
-    blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off")
+    # With the usual delay, one power cut in five loses nothing.
+    blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off", WAL_WRITER_DELAY="10s")
     violation = found(blackstart)
     assert (violation["kind"], len(violation["faults"])) == ("durability", 1)
     code, repeated = blackstart.call("run", violation["playbook"], *ON_A_COPY, "--repeat", "3", "--json", timeout_s=600)

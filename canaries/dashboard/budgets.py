@@ -8,7 +8,8 @@ from typing import Any, Final
 
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import each_of, kind_of, shown, tone_of
-from canaries.rules.budget import BURN_S, ErrorBudget
+from canaries.dashboard.zones import CARDS_MAX
+from canaries.rules.budget import BURN_S, ErrorBudget, most_spent
 from canaries.rules.objective import DEFAULT
 from canaries.sources.counts import CANARIES, SourceReading
 from canaries.trouble import reads_only_mark
@@ -24,7 +25,8 @@ def budget_rows(state: PageState) -> list[dict[str, Any]]:
     """Rows of the error budget panel: one per objective, or the budget that a game day would cost a real service."""
     each = each_of(state)
     if kind_of(state) == "canaries":
-        return [budget_row(one, f"{each} {one.az}" if one.az else f"{each}s together") for one in state.budgets]
+        listed = most_spent(state.budgets, CARDS_MAX)
+        return [budget_row(one, f"{each} {one.az}" if one.az else f"{each}s together") for one in listed]
     return [budget_row(game_day_budget(state), "zones together")] if state.probes else []
 
 

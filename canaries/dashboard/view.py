@@ -69,6 +69,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "releases": releases(state),
         "unreached": dict(state.unreached),
         "budgets": budget_rows(state),
+        "budgets_in_all": len(state.budgets),
         "partitions": state.partitions if watched and not over(state) else None,
         "sources": source_rows(state),
         "faults": [fault_row(state, fault, now_s, watched=watched) for fault in last_faults(state)],

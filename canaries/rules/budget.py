@@ -171,3 +171,10 @@ def _lost(objective: Objective, totals: Totals) -> float | None:
     return (
         totals.failed / totals.sent if objective.budgeting_method == "Occurrences" else totals.lost_s / totals.watched_s
     )
+
+
+def most_spent(found: Sequence[ErrorBudget], limit: int) -> Sequence[ErrorBudget]:
+    """All budgets, or of too many to show those with the least left."""
+    if len(found) <= limit:
+        return found
+    return sorted(found, key=lambda budget: 1.0 if budget.left is None else budget.left)[:limit]

@@ -23,7 +23,7 @@ from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.metrics.meter import AlarmSeen, Meter
 from canaries.overview import Overview
-from canaries.rules.budget import ErrorBudget, budgets
+from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.series import Series
 from canaries.services.conditions import ConditionRule
@@ -231,7 +231,11 @@ class CanaryWatch:
         self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
 
     def budget_lines(self) -> list[str]:
-        return [budget_line(budget) + reads_only_mark(budget.read_only) for budget in self.budgets]
+        listed = most_spent(self.budgets, ROWS_MAX)
+        lines = [budget_line(budget) + reads_only_mark(budget.read_only) for budget in listed]
+        if rest := len(self.budgets) - len(listed):
+            lines.append(f"{rest:,} more have at least as much left: see 'blackstart alarms budgets'")
+        return lines
 
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
         for change in changes:

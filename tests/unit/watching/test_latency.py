@@ -1,6 +1,7 @@
 """Latency in rules and objectives: in alarms, across a restart, in budgets, and as Prometheus' rules."""
 
 import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +12,7 @@ from canaries.metrics.cases import promtool_tests
 from canaries.metrics.export import exported
 from canaries.metrics.meter import Meter
 from canaries.rules.applied import applied
-from canaries.rules.budget import SERIES, budgets
+from canaries.rules.budget import SERIES, budgets, most_spent
 from canaries.rules.file import parse
 from canaries.rules.trial import tried
 from canaries.series import Series
@@ -97,3 +98,9 @@ def test_prometheus_agrees(tmp_path):
     file, document = parse(RULES, "rules", {})
     done = promtool(tmp_path, exported(file, 10.0, document).groups, promtool_tests(file, "rules.yml"))
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_of_many_budgets_those_with_the_least_left_are_shown():
+    found = [SimpleNamespace(left=left) for left in (None, 0.9, -2.0, 0.1)]
+    assert [budget.left for budget in most_spent(found, 2)] == [-2.0, 0.1]
+    assert most_spent(found, 4) == found

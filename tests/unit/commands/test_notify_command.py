@@ -129,7 +129,7 @@ def test_nobody_waits_for_a_receiver_while_canaries_watch(tmp_path: Path) -> Non
 def test_heartbeats_go_on_as_long_as_canaries_are_judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever waits for them is to be woken when the judge hangs, although its process is there."""
     monkeypatch.setattr("canaries.notify.notifier.ALIVE_S", 0.5)
-    fleet: Any = SimpleNamespace(zones=(), endpoints=(), interval_s=1.0, grace_s=0.0, probes=list)
+    fleet: Any = SimpleNamespace(zones=(), endpoints=(), interval_s=1.0, grace_s=0.0, probes=list, events=[])
     companion: Any = SimpleNamespace(look=lambda probes: None)
     series: Any = SimpleNamespace(since=lambda count, length_s: [], add=lambda window, end: None)
     with receiving() as receiver:

@@ -57,7 +57,7 @@ def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
 
 
 def test_postgresql_without_synchronous_commit_loses_writes_through_one_fault(project):
-    # With the usual delay, one power cut in five loses nothing.
+    # With the usual delay, a power cut now and then loses nothing.
     blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off", WAL_WRITER_DELAY="10s")
     violation = found(blackstart)
     assert (violation["kind"], len(violation["faults"])) == ("durability", 1)

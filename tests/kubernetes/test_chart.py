@@ -1,4 +1,4 @@
-"""The chart's canaries page for a dead endpoint, and go on with the same alarm after their pod is deleted."""
+"""The chart's canaries page for a dead endpoint and for lost data, also after their own pod is deleted."""
 
 import json
 
@@ -16,56 +16,144 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_response_only(204)
         self.end_headers()
 http.server.HTTPServer(("", 8000), Handler).serve_forever()"""
-DATABASE = ("-m", "blackstart", "serve", "--listen=0.0.0.0")
+NOTES = """import http.server
+notes = {"/health": b"ok"}
+class Handler(http.server.BaseHTTPRequestHandler):
+    def answer(self, note):
+        self.send_response_only(404 if note is None else 200)
+        self.end_headers()
+        self.wfile.write(note or b"")
+    def do_PUT(self):
+        notes[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
+        self.do_GET()
+    def do_GET(self):
+        self.answer(notes.get(self.path))
+    def do_DELETE(self):
+        self.answer(notes.pop(self.path, None))
+http.server.ThreadingHTTPServer(("", 8000), Handler).serve_forever()"""
+JOURNEY = """
+write: {put: "/{value}", text: "{value}"}
+read: {get: "/{value}"}
+delete: {delete: "/{value}"}
+"""
+PLUG_IN = """
+import urllib.error, urllib.request
+from blackstart import Client
+
+class Notes(Client):
+    def open(self, node):
+        self.url = f"http://{node.address}/"
+
+    def read(self, key):
+        try:
+            return urllib.request.urlopen(self.url + key).read().decode()
+        except urllib.error.HTTPError:
+            return None
+
+    def write(self, key, value):
+        urllib.request.urlopen(urllib.request.Request(self.url + key, value.encode(), method="PUT"))
+"""
+DATABASE = ("python", "-m", "blackstart", "serve", "--listen=0.0.0.0")
 KEYS = ("--env=BLACKSTART_ACCESS_KEY=canary", "--env=BLACKSTART_SECRET_KEY=sesame")
 SECRETS = ("HOOK_TOKEN=sesame", "AWS_ACCESS_KEY_ID=canary", "AWS_SECRET_ACCESS_KEY=sesame")
 GET = "import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())"
 
 
-def test_canaries(namespace):
-    kubectl, image = namespace.kubectl, namespace.cluster.image
+def start(namespace, name, *argv):
+    namespace.kubectl("run", name, f"--image={namespace.cluster.image}", *KEYS, "--command", "--", *argv)
 
-    def start(name, *argv):
-        kubectl("run", name, f"--image={image}", *KEYS, "--command", "--", "python", *argv)
 
-    def paged(state):
-        lines = (line.partition(" ") for line in kubectl("logs", "pager").splitlines())
-        return {(path, it["id"]) for path, _, body in lines if (it := json.loads(body))["state"] == state}
+def serve(namespace, name, *argv):
+    start(namespace, name, *argv)
+    namespace.kubectl("expose", "pod", name, "--port=8000")
 
-    for name, argv in {"pager": ("-c", PAGER), "db": DATABASE}.items():
-        start(name, *argv)
-        kubectl("expose", "pod", name, "--port=8000")
-    kubectl("create", "secret", "generic", "hook", *(f"--from-literal={it}" for it in SECRETS))
-    values = {
-        "image": image,
-        "zones": ["a", "b"],
+
+def helm(namespace, *argv, **how):
+    run(namespace.cluster.folder / "in", "helm", f"--namespace={namespace.name}", *argv, "--wait", **how)
+
+
+def install(namespace, **values):
+    serve(namespace, "pager", "python", "-c", PAGER)
+    namespace.kubectl("create", "secret", "generic", "hook", *(f"--from-literal={secret}" for secret in SECRETS))
+    values |= {
+        "image": namespace.cluster.image,
         "secrets": ["hook"],
-        "watch": {"window": "4s", "operations": ["put", "get"], "endpoints": [{"name": "db", "url": "http://db:8000"}]},
         "notify": {"receivers": [{"name": "pager", "webhook": "http://pager:8000/${HOOK_TOKEN}/${ZONE}"}]},
     }
-    helm = [namespace.cluster.folder / "in", "helm", f"--namespace={namespace.name}"]
-    run(
-        *helm,
-        "install",
-        "watch",
-        ROOT / "chaos/kubernetes/chart",
-        "--values=-",
-        "--wait",
-        "--timeout=2m",
-        input=json.dumps(values),
-    )
+    chart = ROOT / "chaos/kubernetes/chart"
+    helm(namespace, "install", "watch", chart, "--values=-", "--timeout=2m", input=json.dumps(values))
+
+
+def notices(namespace, state, field):
+    """The path of each notice that the pager has received, and one of its fields."""
+    lines = (line.partition(" ") for line in namespace.kubectl("logs", "pager").splitlines())
+    return {(path, notice[field]) for path, _, body in lines if (notice := json.loads(body))["state"] == state}
+
+
+def replace_prober(namespace):
+    namespace.kubectl("delete", "pod", "watch-a-0")
+    namespace.kubectl("rollout", "status", "statefulset/watch-a", "--timeout=120s")
+
+
+def test_canaries(namespace):
+    kubectl = namespace.kubectl
+
+    def paged(state):
+        return notices(namespace, state, "id")
+
+    serve(namespace, "db", *DATABASE)
+    watch = {"window": "4s", "operations": ["put", "get"], "endpoints": [{"name": "db", "url": "http://db:8000"}]}
+    install(namespace, zones=["a", "b"], watch=watch)
     assert not paged("fired")
     kubectl("delete", "pod", "db", "--now")
     wait_until(lambda: {path for path, _ in paged("fired")} == {"/sesame/a", "/sesame/b"}, 90, every_s=3)
-    kubectl("delete", "pod", "watch-a-0")
-    kubectl("rollout", "status", "statefulset/watch-a", "--timeout=120s")
+    replace_prober(namespace)
     assert not paged("cleared")
-    start("db", *DATABASE)
+    start(namespace, "db", *DATABASE)
     wait_until(lambda: paged("cleared") == paged("fired"), 180, lambda: kubectl("logs", "pager"), every_s=3)
     inside = ("exec", "watch-a-0", "--container=dashboard", "--")
     url = next(word for word in kubectl(*inside, "cat", "/tmp/dashboard").split() if word.startswith("http"))
     assert "<html" in kubectl(*inside, "python", "-c", GET, url)
     assert "sesame" not in kubectl("logs", "watch-a-0", "--all-containers")
-    run(*helm, "uninstall", "watch", "--wait")
+    helm(namespace, "uninstall", "watch")
     kubectl("delete", "pvc", "-l", "app.kubernetes.io/name=blackstart-canaries,app.kubernetes.io/instance=watch")
     assert "watch" not in kubectl("get", "all,pvc,configmaps,secrets", "-o", "name")
+
+
+def test_a_url_a_journey_a_client_and_a_plug_in(namespace):
+    """Both services keep their data in memory, so a new pod has lost it."""
+    services = {
+        "notes": ("python", "-c", NOTES),
+        "cache": ("redis-server", "--port", "8000", "--protected-mode", "no", "--save", ""),
+    }
+    writers = {
+        "notes": {"journey": "/etc/blackstart/notes.yaml", "host": "http://notes:8000"},
+        "cache": {"client": "redis", "host": "cache", "settings": {"port": 8000}},
+        "own": {"client": "/etc/blackstart/own.py:Notes", "host": "notes:8000"},
+    }
+    endpoints = [{"name": "page", "http": "http://notes:8000/health"}]
+    endpoints += [{"name": name, "recheck": ["10s", "1h"], **writer} for name, writer in writers.items()]
+
+    def log():
+        return namespace.kubectl("logs", "watch-a-0", "--container=canaries")
+
+    def alarms(state):
+        return {alarm for _, alarm in notices(namespace, state, "alarm")}
+
+    for name, argv in services.items():
+        serve(namespace, name, *argv)
+    watch = {"interval": "1s", "window": "4s", "endpoints": endpoints}
+    install(namespace, zones=["a"], watch=watch, files={"notes.yaml": JOURNEY, "own.py": PLUG_IN}, allowWrites=True)
+    wait_until(lambda: log().count(" probes") >= 3, 60, log, every_s=3)
+    assert not alarms("fired")
+
+    namespace.kubectl("delete", "pod", *services, "--now")
+    outages = {f"cfa-endpoint-{endpoint['name']}" for endpoint in endpoints}
+    wait_until(lambda: alarms("fired") >= outages, 90, log, every_s=3)
+    replace_prober(namespace)
+    losses = {f"data-lost-{name}" for name in writers}
+    assert alarms("fired").isdisjoint(losses)
+
+    for name, argv in services.items():
+        start(namespace, name, *argv)
+    wait_until(lambda: alarms("cleared") >= outages and alarms("fired") >= losses, 180, log, every_s=3)

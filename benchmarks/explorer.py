@@ -18,7 +18,8 @@ from statistics import geometric_mean, median
 from types import ModuleType
 
 from cluster.gameday.explore.feedback import Corpus
-from cluster.gameday.explore.scenario import Scenario, to_yaml
+from cluster.gameday.explore.language.file import to_yaml
+from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.explore.workers import MUTANTS, Run, play_safely, runs
 from cluster.gameday.plants import DIRECTORY, Planted, load_plant
 

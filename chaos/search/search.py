@@ -9,9 +9,10 @@ from pathlib import Path
 from blackstart.errors import Deviation, InputError
 from chaos.planning.prepare import ExternalTarget
 from chaos.search.player import Play, Player
-from chaos.search.record import Inconclusive, Record, Violation
+from chaos.search.record import Record, coverage_of
+from chaos.search.result import Inconclusive, Violation
 from chaos.search.schedules import Playbooks, Schedule, schedule_of
-from chaos.search.shrinking import Failure, Shrinker
+from chaos.search.shrinking import Failure, PlaybookShrinker
 from reports.phrases import counted, span
 from reports.rundir import RunDir
 
@@ -75,7 +76,7 @@ class Search:
             self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
             self._say(f"  {verdict.verdict}: {why}")
             return False
-        self._record.coverage.add(play)
+        self._record.coverage.add(coverage_of(play))
         if play.has_passed:
             self._say(f"  passed: {counted(verdict.load.operations, 'operation')}")
             play.discard()
@@ -89,7 +90,6 @@ class Search:
             first_run=str(play.run.path),
             first_faults=len(schedule),
             playbook=str(self._directory / SMALLEST),
-            faults=[],
             run=str(play.run.path),
         )
         self._save(violation, schedule, violation.run)
@@ -129,7 +129,7 @@ class Search:
         def save(failure: Failure) -> None:
             self._save(violation, failure.schedule, failure.run)
 
-        shrinker = Shrinker(first, violation.kind, prepared.subject.fault_space.groups, attempt, save)
+        shrinker = PlaybookShrinker(first, violation.kind, prepared.subject.fault_space.groups, attempt, save)
         shrinker.shrink()
         if repeats:
             self._settle_on_one(violation, shrinker.candidates(), repeats)

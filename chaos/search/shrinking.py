@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from blackstart._shared.delta_debugging import remove_needless
 from blackstart.nodes import GroupView
 from chaos.playbook import TargetSpec
 from chaos.search.schedules import Schedule, Strike, without_idle_time
+from chaos.search.shrinker import Shrinker
 from reports.rundir import FaultRecord, Verdict
 from reports.violations import violation_times
 
@@ -30,9 +30,11 @@ class Failure(NamedTuple):
     run: str
 
 
-class Shrinker:
+class PlaybookShrinker(Shrinker[Schedule, Strike]):
     """``attempt`` plays a candidate, and returns None unless the same kind of violation recurs. ``on_smaller`` is told
     of each failure that is smaller than the last."""
+
+    confirmations = 2
 
     def __init__(
         self,
@@ -44,25 +46,36 @@ class Shrinker:
     ) -> None:
         self.failures = [_as_played(first)]
         """Ever smaller."""
+        super().__init__(self.failures[0].schedule, PLAYS_MAX)
         self._kind = kind
         self._groups = groups
         self._attempt = attempt
         self._on_smaller = on_smaller
-        self._tried: list[Schedule] = []
-        self._plays = 0
+        self._latest: Failure | None = None
 
-    @property
-    def best(self) -> Schedule:
-        return self.failures[-1].schedule
+    def actions(self) -> Schedule:
+        return self.best
+
+    def with_actions(self, actions: list[Strike]) -> Schedule | None:
+        return without_idle_time(actions) or None
+
+    def simpler_actions(self, action: Strike) -> Iterator[Strike]:
+        return _simplifications(action, self._groups)
+
+    def fails(self, case: Schedule) -> bool:
+        self._latest = self._attempt(case)
+        return self._latest is not None
+
+    def adopt(self, case: Schedule) -> None:
+        assert self._latest is not None
+        self.failures.append(_as_played(self._latest))
+        self.best = self.failures[-1].schedule
+        self._on_smaller(self.failures[-1])
 
     def shrink(self) -> None:
         if len(self.best) > 1:
             self._try_single_faults()
-        if len(self.best) > 1:
-            remove_needless(lambda: self.best, self._keep)
-        for place in range(len(self.best)):
-            while place < len(self.best) and self._simplify(place):
-                pass
+        super().shrink()
 
     def candidates(self) -> Iterator[Failure]:
         """The smallest failure, and then what to take if that proves to be rare."""
@@ -77,30 +90,8 @@ class Shrinker:
             alone = strike if strike.for_s > LONGER_S else _longer(strike)
             if strike.action.when is not None and strike.action.when.event in ("election", "recovery"):
                 alone = alone.but(when=None)  # only another fault brings that about
-            if self._keep([alone]):
+            if self.keep(self.with_actions([alone])):
                 return
-
-    def _simplify(self, place: int) -> bool:
-        for simpler in _simplifications(self.best[place], self._groups):
-            if self._keep([*self.best[:place], simpler, *self.best[place + 1 :]], plays=2):
-                return True
-        return False
-
-    def _keep(self, candidate: Schedule, plays: int = 1) -> bool:
-        """Make a candidate the best so far if it fails in each of so many plays."""
-        candidate = without_idle_time(candidate)
-        if not candidate or candidate in self._tried or self._plays + plays > PLAYS_MAX:
-            return False
-        self._tried.append(candidate)
-        failure = None
-        for _ in range(plays):
-            self._plays += 1
-            if (failure := self._attempt(candidate)) is None:
-                return False
-        assert failure is not None
-        self.failures.append(_as_played(failure))
-        self._on_smaller(self.failures[-1])
-        return True
 
 
 def _longer(strike: Strike) -> Strike:

@@ -69,7 +69,7 @@ class Reader:
 def test_the_first_release_reads_what_nodes_send_and_log_before_the_activation() -> None:
     reader = Reader()
     method = [Action("power-off", 1.0, 5.0, ["storage-b1"], {"unsynced": "lose"}),
-              Action("disk-loss", 7.0, 0.5, ["storage-c1"])]  # fmt: skip
+              Action("power-off", 7.0, 0.5, ["storage-c1"], {"wipe": True})]  # fmt: skip
     plain = Scenario(seed=12, storage=4, clients=2, safety_s=9.0, small_limits=True, method=method)
     for name in ("transactions", "indexes", "archive"):
         plain = FEATURES[name](plain, Random(f"12/explore/{name}"))

@@ -30,13 +30,13 @@ from chaos.commands.show import show_result
 from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
 from chaos.search.player import Player
-from chaos.search.record import RECORD, Record, Violation, read_record
+from chaos.search.record import RECORD, Record, read_record
 from chaos.search.schedules import Playbooks
 from chaos.search.search import Search
 from chaos.systems.environment import Environment
 from chaos.systems.external import file
 from chaos.systems.external.environment import TargetFileEnvironment
-from reports.phrases import counted, listed, span
+from reports.phrases import listed
 
 
 class Request(NamedTuple):
@@ -195,38 +195,19 @@ def _record_for(request: Request, targets: Path, earlier: Record | None) -> Reco
 
 
 def _show(record: Record, request: Request, place: Place, directory: Path, out: Console) -> None:
-    coverage = record.coverage
-    lines = [f"{counted(coverage.schedules, 'schedule')} in {span(record.seconds)}"]
-    lines[0] += f", {counted(coverage.operations, 'operation')} judged, {counted(coverage.elections, 'election')} seen"
-    lines += [f"{kind}: {_tally(counts)}" for kind, counts in sorted(coverage.faults.items())]
-    if coverage.moments:
-        lines.append(f"at telling moments: {_tally(coverage.moments)}")
-    if coverage.left_out:
-        lines.append(f"{counted(coverage.left_out, 'fault')} left out, for want of room, a target or a moment")
-    lines += [f"proved nothing: {play.run}: {play.why}" for play in record.inconclusive]
-    if record.violation is not None:
-        lines += _about(record.violation, request, place)
-    if record.violation is None or (place.environment.starts_afresh and not record.violation.is_finished):
+    lines, violation, starts_afresh = list(record.lines()), record.violation, place.environment.starts_afresh
+    if violation is not None:
+        why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"
+        lines += violation.lines(_command_for(violation.playbook, request, place), why_not_shrunk)
+    if violation is None or (starts_afresh and not violation.is_finished):
         lines.append(f"to go on, repeat the command with: --resume {shlex.quote(str(directory))}")
-    show_result(record.verdict, [record.why, *lines], out, wraps=False)
+    show_result(record.verdict, lines, out, wraps=False)
 
 
-def _tally(counts: dict[str, int]) -> str:
-    return ", ".join(f"{name} {count}" for name, count in sorted(counts.items(), key=lambda item: -item[1]))
-
-
-def _about(violation: Violation, request: Request, place: Place) -> Iterator[str]:
-    if place.environment.starts_afresh:
-        yield f"shrunk from {violation.first_faults} to {counted(len(violation.faults), 'fault')}:"
-    else:
-        yield "not shrunk: that needs a private copy, or --reset. The schedule:"
-    yield from (f"  {fault}" for fault in violation.faults)
-    if violation.played:
-        yield f"it fails in {violation.failed} of {violation.played} plays"
-    command = ["blackstart", "run", violation.playbook, "--targets", str(place.path)]
+def _command_for(playbook: str, request: Request, place: Place) -> str:
+    command = ["blackstart", "run", playbook, "--targets", str(place.path)]
     options = {"set": request.values, "profile": request.profiles, "skip": request.skipped, "allow": request.allowed}
     if not request.in_place:
         command += [f"--compose={path}" for path in request.compose_files()]
     command += [f"--{name}={value}" for name, values in options.items() for value in values]
-    yield f"play it again: {shlex.join(command)}"
-    yield f"report: {violation.run}/report.html"
+    return shlex.join(command)

@@ -20,21 +20,26 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from rich.table import Table
 
 from blackstart._shared.processors import usable_cores
+from blackstart.claims import Stop
 from blackstart.errors import InputError
 from chaos.commands.deployer import Exploration
 from chaos.commands.progress import redraws, working
+from chaos.commands.show import show_result
 from chaos.commands.terminal import console, results
 from chaos.engine.records import commit
+from chaos.search.result import Coverage as Covered
+from chaos.search.result import Result, Violation
 from cluster.gameday.commands.plants import for_exploring
 from cluster.gameday.explore import workers
 from cluster.gameday.explore.coverage import Coverage
 from cluster.gameday.explore.features import FEATURES
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.picture import draw
 from cluster.gameday.explore.plain_words import in_plain_words
 from cluster.gameday.explore.plants import planted, scenario_of
 from cluster.gameday.explore.play import ScenarioOutcome, play
-from cluster.gameday.explore.recorded import with_options
-from cluster.gameday.explore.scenario import Scenario, extra_faults, from_yaml, to_yaml
+from cluster.gameday.explore.recorded import play_recorded, with_options
+from cluster.gameday.explore.scenario import LEADER, Action, Scenario, extra_faults
 from cluster.gameday.explore.shrink import shrink as reduce
 from cluster.gameday.explore.survey import SEEDS as ENOUGH
 from cluster.gameday.explore.survey import survey
@@ -88,20 +93,26 @@ def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: 
     people.print(f"seeds {seeds.start} to {seeds.stop - 1}, commit {commit() or 'unknown'}, {processes}"
                  + (f", seeded bug {plant}" if plant else "") + (f", with {', '.join(wanted)}" if wanted else ""),
                  highlight=False)  # fmt: skip
-    coverage, outcomes, began = Coverage(), [], time.monotonic()
+    coverage, result, outcomes, began = Coverage(), Result(), [], time.monotonic()
+    stop = None
     failures: list[dict[str, Any]] = []
     played = workers.explore(seeds, plant, jobs, lambda: bool(failures) and not keep_going, wanted, mutants)
     with _progress(people, len(seeds) * (1 + mutants)) as advance:
         try:
             for outcome in played:
-                outcomes.append(msgspec.structs.replace(outcome, seen={}, calls=None))
+                outcomes.append(msgspec.structs.replace(outcome, seen={}, calls=None, covered=Covered()))
+                result.coverage.add(outcome.covered)
                 coverage.add(outcome.seen, outcome.calls)
                 if outcome.finding is not None:
                     failures.append(_report_failure(outcome, search, people))
                 advance(outcome, len(failures))
         except KeyboardInterrupt:
-            people.print("[yellow]interrupted[/yellow]")
-    summary = _summary(search, outcomes, failures, coverage, time.monotonic() - began)
+            stop = Stop("interrupted", "a person stopped it")
+    result.seconds = time.monotonic() - began
+    summary = _summary(search, outcomes, failures, coverage, result.seconds)
+    _conclude(result, summary["failures"], stop)
+    summary["result"] = msgspec.to_builtins(result)
+    show_result(result.verdict, list(result.lines()), results(beside_json=as_json), wraps=False)
     _say_summary(summary, coverage, results(beside_json=as_json))
     if as_json:
         print(json.dumps(summary))
@@ -112,6 +123,13 @@ def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: 
     if unreached:
         people.print(f"[bold red]no run reached the probes {', '.join(unreached)}[/bold red]: extend the generator")
     return 1 if failures or unreached else (0 if summary["played"] == len(seeds) else 3)
+
+
+def _conclude(result: Result, failures: list[dict[str, Any]], stop: Stop | None) -> None:
+    if failures:
+        prop, seed = failures[0]["prop"], failures[0]["seed"]
+        result.violation = Violation(kind=prop, seed=seed, why=f"{prop} was broken")
+    result.conclude((), stop)
 
 
 def _survey(seeds: int | None, jobs: int, *, as_json: bool) -> int:
@@ -223,6 +241,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
     for section, counts in sorted(coverage.seen.items()):
         met = ", ".join(f"{name} {count:,}" for name, count in counts.most_common(SHOWN_MAX))
         more = len(counts) - SHOWN_MAX
+        if section == "faults":
+            met, more = "see above", 0
         table.add_row(
             section, met + (f" and {more} more" if more > 0 else ""), ", ".join(never.get(section, [])) or "-"
         )
@@ -273,6 +293,17 @@ def _to_shrink(given: str, plant: str | None, wanted: list[str]) -> tuple[Scenar
     return _read(Path(given), plant, wanted), f"{Path(given).stem}-reduced"
 
 
+def _in_words(action: Action) -> str:
+    words = action.kind
+    if action.targets:
+        words += " of a leader" if action.targets == [LEADER] else f" of {', '.join(action.targets)}"
+    if action.for_:
+        words += f" for {action.for_:g} s"
+    if action.when is not None:
+        words += f" at hit {action.when.hit} of the probe {action.when.probe}"
+    return words
+
+
 def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
     seed, plant = failing.seed, failing.plant
     module = planted(plant) if plant is not None else None
@@ -293,15 +324,25 @@ def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
         console().print(f"the earlier file is now {playbook.replace(f'{playbook}.bak')}", markup=False, soft_wrap=True)
     playbook.write_text(to_yaml(scenario, head))
     picture.write_text(draw(scenario, module))
-    said = results(beside_json=as_json)
-    said.print(f"{found.before} actions became {len(scenario.method)}, in {found.tries} tries; it fails the same way:")
-    said.print(f"  {finding.prop} at {finding.at_s:.3f} s: {finding.text}", markup=False, soft_wrap=True)
-    said.print(f"  {in_plain_words(finding.prop)}", soft_wrap=True)
-    said.print(f"playbook: {playbook}\npicture:  {picture}\nreplay:   {replay}", soft_wrap=True)
+    run, verdict = play_recorded(scenario, module, name, out)
+    violation = Violation(
+        kind=finding.prop,
+        seed=seed,
+        why=f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}",
+        first_faults=found.before,
+        faults=list(map(_in_words, scenario.method)),
+        run=str(run.path),
+        played=1,
+        failed=int(verdict.verdict == "failed"),
+    )
+    about = violation.lines(f"blackstart run {shlex.quote(str(playbook))}")
+    lines = [violation.why, in_plain_words(finding.prop), *about, f"picture: {picture}"]
+    show_result("failed", lines, results(beside_json=as_json), wraps=False)
     if as_json:
         body = {
             "schema": 1, "seed": seed, "plant": plant, "finding": msgspec.to_builtins(finding), "tries": found.tries,
             "actions": len(scenario.method), "playbook": str(playbook), "picture": str(picture),
+            "report": str(run.report),
         }  # fmt: skip
         print(json.dumps(body))
     return 0

@@ -12,8 +12,9 @@ from chaos.commands.deployer import Replay
 from chaos.commands.show import show_verdict
 from chaos.commands.terminal import console, results
 from cluster.gameday.commands.plants import for_exploring
+from cluster.gameday.explore.language.file import to_yaml
 from cluster.gameday.explore.recorded import play_recorded, with_options
-from cluster.gameday.explore.scenario import Scenario, to_yaml
+from cluster.gameday.explore.scenario import Scenario
 
 
 def run_scenario(path: Path, scenario: Scenario, options: Replay) -> int:

@@ -1,6 +1,7 @@
 """``blackstart explore``: thousands of small game days in the simulator, each from one seed.
 
 - :mod:`~cluster.gameday.explore.scenario`: topology, network conditions, load and fault schedule; pure data
+- :mod:`~cluster.gameday.explore.language.file`: saves and loads it, in the language of playbooks
 - :mod:`~cluster.gameday.explore.generator`: generates the scenario for a seed
 - :mod:`~cluster.gameday.explore.features`: optional scenario features
 - :mod:`~cluster.gameday.explore.database`: a simulated database with a table and clients that record a history

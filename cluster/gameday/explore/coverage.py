@@ -17,7 +17,7 @@ from typing import Any, Final
 
 import cluster
 from cluster.gameday.explore.features import FEATURES
-from cluster.gameday.explore.scenario import FAULTS
+from cluster.gameday.explore.scenario import FAULTS, OPERATIONS
 
 ROOT: Final = Path(cluster.__file__).resolve().parent
 PARTS: Final = ("core", "node", "store")
@@ -120,7 +120,7 @@ class Coverage:
     def never(self) -> dict[str, list[str]]:
         """Uncovered names by section. Includes functions only if any were recorded."""
         missing = {
-            "faults": [kind for kind in FAULTS if not self.count("faults", kind)],
+            "faults": [kind for kind in (*FAULTS, *OPERATIONS) if not self.count("faults", kind)],
             "features": [name for name in FEATURES if not self.count("features", name)],
             "probes": [probe for probe in known_probes() if not self.count("probes", probe)],
             "events": [event for event in known_events() if not self.count("events", event)],

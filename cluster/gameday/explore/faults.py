@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final
@@ -16,17 +16,19 @@ from msgspec.structs import replace
 
 from blackstart.errors import InputError
 from blackstart.fault import Spec
-from blackstart.nodes import NodeRef
+from blackstart.nodes import NodeRef, matches
+from chaos.faults.fields import TABLE
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
+from chaos.search.result import Coverage, struck
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.companions.triggers import Triggers
-from cluster.gameday.explore.scenario import ANY_FAULT, HIT, LEADER, Action, Skipped
+from cluster.gameday.explore.scenario import HIT, LEADER, Action, Skipped
 from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.sim.simulation import ConditionNotMet
 
 RETRY_S: Final = 0.2
-ON_ANY_NODE: Final = ("power-off", "pause", "partition", "links")
-"""The actions that may target whichever node hit a probe. The others need a storage node."""
+ON_ANY_NODE: Final = ("power-off", "pause", "partition", "latency:both-ways")
+"""The kinds of action that may target whichever node hit a probe. The others need a storage node."""
 
 Undo = Callable[[], object]
 Injection = Callable[["ExploredFaults", Action, list[str]], Undo | None]
@@ -46,19 +48,20 @@ class _Options(dict[str, Any]):
 class ExploredFaults:
     """Injects faults into one cluster. ``applied`` and ``skipped`` count by fault."""
 
-    def __init__(self, cluster: ExploredCluster, injections: Mapping[str, Injection]) -> None:
+    def __init__(self, cluster: ExploredCluster, injections: Callable[[Action], Injection]) -> None:
         self.cluster = cluster
         self.sim = cluster.sim
         self.began_s = 0.0
         self._injections = injections
         self.applied: Counter[str] = Counter()
         self.skipped: Counter[str] = Counter()
+        self.covered = Coverage()
         self.done: list[tuple[int, float, float, list[str]]] = []
         """(number of the action from 1, from, until, nodes) in true time, for reports."""
         self.rotten = ""
         """The one node whose files may be damaged."""
         self.messages_left: dict[str, int] = {}
-        """For each ``midway-off`` target, the number of messages left before it loses power."""
+        """For each target of ``power-off:after-messages``, the number of messages left before it loses power."""
         self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._count = 0
         self.triggers = Triggers(self.sim)
@@ -66,9 +69,9 @@ class ExploredFaults:
         self._lasting: list[PreparedFault] = []
 
     def nodes(self) -> list[NodeRef]:
-        """All nodes at this moment. Those of a second region have no configuration here."""
+        """All nodes at this moment. Those of a second region have no configuration here; their names tell the role."""
         known = {it.name: NodeRef(it.name, it.role, it.az, it.rack) for it in self.cluster.configs}
-        return [known.get(name) or NodeRef(name, "", "", "") for name in self.sim.nodes]
+        return [known.get(name) or NodeRef(name, name.partition("-")[0], "", "") for name in self.sim.nodes]
 
     def machine(self) -> SimulatedMachine:
         return SimulatedMachine(self.sim, self.nodes(), self.cluster.nodes, canaries=False)
@@ -140,10 +143,10 @@ class ExploredFaults:
 
     def apply(self, number: int, action: Action, retries: int = 0, hit_by: str = "") -> None:
         """Inject one action now, and schedule its undo. ``hit_by`` is the node that fired its trigger."""
-        kind = action.with_["name"] if action.action == ANY_FAULT else action.action
+        kind = action.kind
         try:
             targets = self.resolve(action, hit_by)
-            undo = self._injections[action.action](self, replace(action, with_=_Options(action)), targets)
+            undo = self._injections(action)(self, replace(action, with_=_Options(action)), targets)
         except Skipped:
             if retries > 0:
                 self.at(self.sim.now + RETRY_S, partial(self.apply, number, action, retries - 1, hit_by))
@@ -151,17 +154,24 @@ class ExploredFaults:
                 self.skipped[kind] += 1
             return
         self.applied[kind] += 1
+        self.covered.count_fault(kind, self._struck(action, targets), "probe" if action.when else None)
         self.triggers.injected(kind, action.for_)
         self.sim.note("fault", kind=kind, targets=targets)
         self.done.append((number, self.sim.now, self.sim.now + action.for_, targets))
         if undo is not None:
             self.at(self.sim.now + action.for_, undo)
 
+    def _struck(self, action: Action, targets: list[str]) -> str:
+        if action.targets == [LEADER]:
+            return f"leader of {TABLE}"
+        nodes = self.nodes()
+        return struck([node for node in nodes if node.name in targets], nodes) if targets else "the cluster"
+
     def resolve(self, action: Action, hit_by: str) -> list[str]:
         """The action's targets. Raises :class:`Skipped` if none exists (no leader, or a smaller cluster)."""
         if action.targets == [HIT]:
             role = self.cluster.roles().get(hit_by)
-            if not hit_by or role == "client" or (role != "storage" and action.action not in ON_ANY_NODE):
+            if not hit_by or role == "client" or (role != "storage" and action.kind not in ON_ANY_NODE):
                 raise Skipped
             return [hit_by]
         if action.targets != [LEADER]:
@@ -169,7 +179,7 @@ class ExploredFaults:
             if action.targets and not there:
                 raise Skipped
             return there
-        leader = self.cluster.leader(int(action.with_.get("of", 0)))
+        leader = self.cluster.leader(action.group or 0)
         if leader is None:
             raise Skipped
         return [leader]
@@ -221,31 +231,14 @@ class ExploredFaults:
         if self.sim.nodes[name].state == "paused":
             self.sim.resume(name)
 
-    def others(self, targets: list[str], meant: Any) -> list[str]:
-        """The nodes to partition the targets from: all others, the other storage nodes, or those listed."""
-        if isinstance(meant, list):
-            return [name for name in meant if name not in targets and name in self.sim.nodes]
-        names = [name for name in self.sim.nodes if name not in targets]
-        return [name for name in names if name.startswith("storage")] if meant == "storage" else names
+    def others(self, targets: list[str], selector: str | None = None) -> list[str]:
+        """The nodes to partition the targets from: all others, or those that are selected."""
+        others = [node for node in self.nodes() if node.name not in targets]
+        return [node.name for node in others if selector is None or matches(selector, node)]
 
     def pairs(self, targets: list[str]) -> Iterator[tuple[str, str]]:
         """Every ordered pair of a target and another node."""
         for target in targets:
-            for other in self.others(targets, None):
+            for other in self.others(targets):
                 yield target, other
                 yield other, target
-
-    def cut(self, targets: list[str], others: list[str], direction: str) -> Undo:
-        """Inject a one-way or two-way network partition between ``targets`` and ``others``; return its undo."""
-        if not others:
-            raise Skipped
-        outbound = [(target, other) for target in targets for other in others]
-        inbound = [(other, target) for target, other in outbound]
-        pairs = {"outbound": outbound, "inbound": inbound, "both": outbound + inbound}[direction]
-        fault = self.inject("partition", targets, {"direction": direction}, pairs=frozenset(pairs))
-
-        def undo() -> None:
-            self.sim.note("heal", targets=targets)  # for the diagram of a failure
-            fault.heal()
-
-        return undo

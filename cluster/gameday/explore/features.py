@@ -13,10 +13,11 @@ from typing import Any, Final
 
 import msgspec
 
+from chaos.faults.node.disk_full import MIB
 from chaos.faults.registry import faults
 from cluster.core.formats import ACCESS, BACKUPS, STREAMS
 from cluster.gameday.explore.companions import backups, regions
-from cluster.gameday.explore.scenario import ANY_FAULT, ARCHIVE, LEADER, Action, Scenario
+from cluster.gameday.explore.scenario import ARCHIVE, LEADER, Action, Scenario
 from cluster.gameday.explore.subjects import balancing, encryption, interference, releases, splits
 
 COUNTS: Final = {0: 15, 1: 25, 2: 25, 3: 20, 5: 12, 9: 3}
@@ -109,12 +110,12 @@ def _on_router(rng: Random, routers: list[str]) -> Action:
     targets = list(routers) if rng.random() < 0.15 else [rng.choice(routers)]
     kind = rng.randrange(8)
     if kind < 4:
-        return Action("midway-off", 0, _seconds(rng, 0.5, 6), targets, {"messages": rng.randint(1, 20)})
+        return Action("power-off", 0, _seconds(rng, 0.5, 6), targets, {"after-messages": rng.randint(1, 20)})
     if kind < 6:
         return Action("power-off", 0, _seconds(rng, 0.05, 5), targets, {"unsynced": "lose"})
     if kind == 6:
         return Action("pause", 0, _seconds(rng, 0.5, 8), targets)
-    others: dict[str, Any] = {"from": "storage"} if rng.random() < 0.7 else {}
+    others: dict[str, Any] = {"from": "role=storage"} if rng.random() < 0.7 else {}
     direction = rng.choice(["both", "outbound", "inbound"])
     return Action("partition", 0, _seconds(rng, 0.3, 6), targets, {"direction": direction} | others)
 
@@ -138,8 +139,8 @@ def _on_indexes(rng: Random) -> Action:
 def _on_leader(rng: Random, gently: bool) -> Action:
     """Generate a leadership transfer or a power-off of a leader."""
     if gently:
-        return Action("transfer", 0, 0.0, [LEADER], {"of": rng.randrange(12)})
-    return Action("power-off", 0, _seconds(rng, 0.05, 3), [LEADER], {"unsynced": "lose", "of": rng.randrange(12)})
+        return Action("transfer", 0, 0.0, [LEADER], group=rng.randrange(12))
+    return Action("power-off", 0, _seconds(rng, 0.05, 3), [LEADER], {"unsynced": "lose"}, group=rng.randrange(12))
 
 
 def _archive(scenario: Scenario, rng: Random) -> Scenario:
@@ -164,12 +165,13 @@ def _on_archive(rng: Random, storage: list[str]) -> Action:
     if kind == 0:
         return Action("power-off", 0, length, [ARCHIVE], {"unsynced": "lose"})
     if kind == 1:
-        slow = {"delay_s": _seconds(rng, 0.05, 1.5), "jitter_s": _seconds(rng, 0.01, 1), "loss": 0.0}
-        return Action("links", 0, length, [ARCHIVE], slow)
+        slow = {"both-ways": True, "delay": _seconds(rng, 0.05, 1.5), "jitter": _seconds(rng, 0.01, 1)}
+        return Action("latency", 0, length, [ARCHIVE], slow)
     # Objects are sent on ordered streams; neither side is notified of a cut.
     options: dict[str, Any] = {"direction": rng.choice(["both", "outbound", "inbound"])}
     if kind == 2:
-        options["from"] = sorted(rng.sample(storage, rng.randint(1, len(storage) - 1)))
+        others = rng.sample(storage, rng.randint(1, len(storage) - 1))
+        options["from"] = [f"node={name}" for name in sorted(others)]
     return Action("partition", 0, length, [ARCHIVE], options)
 
 
@@ -191,7 +193,9 @@ def _on_tables(rng: Random, admins: list[str]) -> Action:
         return Action("make-table" if kind < 3 else "delete-table", 0, 0.0, [], {"pick": rng.randrange(6)})
     if kind < 9:
         return Action("power-off", 0, _seconds(rng, 0.05, 3), [rng.choice(admins)], {"unsynced": "lose"})
-    return Action("partition", 0, _seconds(rng, 0.3, 6), [rng.choice(admins)], {"direction": "both", "from": "storage"})
+    return Action(
+        "partition", 0, _seconds(rng, 0.3, 6), [rng.choice(admins)], {"direction": "both", "from": "role=storage"}
+    )
 
 
 def _expiry(scenario: Scenario, rng: Random) -> Scenario:
@@ -209,15 +213,17 @@ def _disks(scenario: Scenario, rng: Random) -> Scenario:
 
 def _on_disk(rng: Random, names: list[str]) -> Action:
     kind, length = rng.randrange(6), _seconds(rng, 0.05, 4)
-    options: dict[str, Any] = {"of": rng.randrange(3)}
+    group = rng.randrange(3)
     targets = [LEADER] if rng.random() < 0.7 else [rng.choice(names)]
     if kind < 3:
-        return Action("lost-write", 0, 0.0, targets, options)
-    if kind == 3:
-        return Action("read-only-disk", 0, length, targets, options)
-    if kind == 4:
-        return Action("filling-disk", 0, length, targets, options | {"left": rng.choice([0, 10_000, 1 << 20])})
-    return Action("disk-error", 0, length, targets, options | {"op": rng.choice(["read", "write"])})
+        action = Action("disk-error", 0, 0.0, targets, {"fails": "syncs", "once": True})
+    elif kind == 3:
+        action = Action("disk-read-only", 0, length, targets)
+    elif kind == 4:
+        action = Action("disk-full", 0, length, targets, {"left-mib": rng.choice([0, 10_000, MIB]) / MIB})
+    else:
+        action = Action("disk-error", 0, length, targets, {"fails": rng.choice(["reads", "writes"])})
+    return action.of_group(group)
 
 
 def _upgrade(scenario: Scenario, rng: Random) -> Scenario:
@@ -242,7 +248,7 @@ def _drain(scenario: Scenario, rng: Random) -> Scenario:
 def _on_drained(rng: Random, scenario: Scenario) -> Action:
     kind = rng.randrange(8)
     if kind < 5:
-        return Action("hand-over", 0, 0.0, [LEADER], {"of": rng.randrange(12), "pick": rng.randrange(6)})
+        return Action("hand-over", 0, 0.0, [LEADER], group=rng.randrange(12), with_={"pick": rng.randrange(6)})
     holding = [(name, zone) for name, role, zone, _ in scenario.nodes() if role in ("storage", "autoadmin")]
     name, zone = rng.choice(holding)
     targets = [name] if kind < 7 else [each for each, there in holding if there == zone]
@@ -254,7 +260,7 @@ def _slow(scenario: Scenario, rng: Random) -> Scenario:
     names = [name for name, role, _, _ in scenario.nodes() if role == "storage"]
 
     def slow_disk() -> Action:
-        return Action("slow-disk", 0, _seconds(rng, 4, 10), [rng.choice(names)], {"sync_s": [0.03, 0.06]})
+        return Action("slow-disk", 0, _seconds(rng, 4, 10), [rng.choice(names)], {"lag": 0.03, "up-to": 0.06})
 
     return _with_actions(msgspec.structs.replace(scenario, impatient=True), rng, slow_disk, 2)
 
@@ -315,8 +321,8 @@ def _extra_fault(scenario: Scenario, rng: Random, fault: str) -> Scenario:
     names = [name for name, role, _, _ in scenario.nodes() if role in ("storage", "autoadmin")]
 
     def draw() -> Action:
-        options = {"name": fault, "options": dict(faults()[fault].example)}
-        return Action(ANY_FAULT, 0, _seconds(rng, 0.1, 6), sorted(rng.sample(names, rng.randint(1, 3))), options)
+        options = dict(faults()[fault].example)
+        return Action(fault, 0, _seconds(rng, 0.1, 6), sorted(rng.sample(names, rng.randint(1, 3))), options)
 
     return _with_actions(scenario, rng, draw)
 

@@ -20,8 +20,8 @@ from cluster.gameday.explore import features
 from cluster.gameday.explore.scenario import BOOTSTRAP_S, HIT, LEADER, NODES_MAX, OPS, Action, Scenario, Trigger
 from cluster.gameday.explore.subjects import knobs
 
-CLOCK_ERROR_MAX: Final = 0.0045
-"""How far a clock may run from true time, as a fraction: less than half of the drift that leases allow for."""
+DRIFT_PERCENT_MAX: Final = 0.45
+"""How far a clock may run from true time: less than half of the drift that leases allow for."""
 
 
 class Draw(NamedTuple):
@@ -92,8 +92,8 @@ def _power_off(draw: Draw) -> Action:
     return Action("power-off", 0, draw.seconds(0.05, 5), draw.some(), {"unsynced": lose})
 
 
-def _disk_loss(draw: Draw) -> Action:
-    return Action("disk-loss", 0, draw.seconds(0.05, 2), draw.lost())
+def _wipe(draw: Draw) -> Action:
+    return Action("power-off", 0, draw.seconds(0.05, 2), draw.lost(), {"wipe": True})
 
 
 def _partition(draw: Draw) -> Action:
@@ -101,55 +101,56 @@ def _partition(draw: Draw) -> Action:
     targets = draw.one() if rng.random() < 0.6 else draw.some()
     options: dict[str, Any] = {"direction": rng.choice(["both", "both", "outbound", "inbound"])}
     if rng.random() < 0.5:
-        options["from"] = "storage"  # clients still reach both sides
+        options["from"] = "role=storage"  # clients still reach both sides
     elif rng.random() < 0.3:
-        options["from"] = sorted(rng.sample(draw.stateful, rng.randint(1, len(draw.stateful) - 1)))
+        others = rng.sample(draw.stateful, rng.randint(1, len(draw.stateful) - 1))
+        options["from"] = [f"node={name}" for name in sorted(others)]
     return Action("partition", 0, draw.seconds(0.3, 6), targets, options)
 
 
-def _links(draw: Draw) -> Action:
+def _bad_links(draw: Draw) -> Action:
     rng = draw.rng
     options = {
-        "delay_s": draw.seconds(0.001, 0.3), "jitter_s": draw.seconds(0.001, 0.3),
+        "both-ways": True, "delay": draw.seconds(0.001, 0.3), "jitter": draw.seconds(0.001, 0.3),
         "loss": rng.choice([0.0, 0.1, 0.4]), "duplicate": rng.choice([0.0, 0.05]), "reorder": rng.choice([0.0, 0.3]),
     }  # fmt: skip
-    return Action("links", 0, draw.seconds(0.5, 6), draw.some(), options)
+    return Action("latency", 0, draw.seconds(0.5, 6), draw.some(), options)
 
 
 def _flapping(draw: Draw) -> Action:
-    options = {"period_s": draw.seconds(0.1, 1.5), "direction": draw.rng.choice(["both", "outbound", "inbound"])}
-    return Action("flapping", 0, draw.seconds(1, 6), draw.one(), options)
+    options = {"flap": draw.seconds(0.1, 1.5), "direction": draw.rng.choice(["both", "outbound", "inbound"])}
+    return Action("partition", 0, draw.seconds(1, 6), draw.one(), options)
 
 
 def _pause(draw: Draw) -> Action:
     return Action("pause", 0, draw.seconds(0.05, 5), draw.some())
 
 
-def _clock_rate(draw: Draw) -> Action:
-    error = draw.rng.choice([-1, 1]) * CLOCK_ERROR_MAX
-    return Action("clock-rate", 0, draw.seconds(1, 8), draw.one(), {"error": error})
+def _clock_drift(draw: Draw) -> Action:
+    options = {"monotonic": True, "percent": DRIFT_PERCENT_MAX, "direction": draw.rng.choice(["back", "ahead"])}
+    return Action("clock-drift", 0, draw.seconds(1, 8), draw.one(), options)
 
 
-def _wall_jump(draw: Draw) -> Action:
-    jump = round(draw.rng.choice([-1, 1]) * draw.seconds(0.1, 5000), 3)
-    return Action("wall-jump", 0, 0.0, draw.one(), {"seconds": jump})
+def _clock_skew(draw: Draw) -> Action:
+    options = {"stays": True, "direction": draw.rng.choice(["back", "ahead"]), "by": round(draw.seconds(0.1, 5000), 3)}
+    return Action("clock-skew", 0, 0.0, draw.one(), options)
 
 
 def _failed_fsync(draw: Draw) -> Action:
-    return Action("fsync-failure", 0, draw.seconds(0.1, 3), draw.one())
+    return Action("disk-error", 0, draw.seconds(0.1, 3), draw.one(), {"fails": "syncs"})
 
 
 def _slow_disk(draw: Draw) -> Action:
     slow = draw.seconds(0.01, 0.4)
-    return Action("slow-disk", 0, draw.seconds(0.5, 6), draw.some(), {"sync_s": [slow / 2, slow]})
+    return Action("slow-disk", 0, draw.seconds(0.5, 6), draw.some(), {"lag": slow / 2, "up-to": slow})
 
 
 def _disk_error(draw: Draw) -> Action:
-    return Action("disk-error", 0, draw.seconds(0.1, 3), draw.one(), {"op": draw.rng.choice(["read", "write"])})
+    return Action("disk-error", 0, draw.seconds(0.1, 3), draw.one(), {"fails": draw.rng.choice(["reads", "writes"])})
 
 
-def _full_disk(draw: Draw) -> Action:
-    return Action("full-disk", 0, draw.seconds(0.1, 3), draw.one())
+def _disk_full(draw: Draw) -> Action:
+    return Action("disk-full", 0, draw.seconds(0.1, 3), draw.one())
 
 
 def _bit_rot(draw: Draw) -> Action:
@@ -169,12 +170,12 @@ def _move(draw: Draw) -> Action:
 
 
 def _transfer(draw: Draw) -> Action:
-    return Action("transfer", 0, 0.0, [LEADER], {"of": draw.rng.randrange(12)})
+    return Action("transfer", 0, 0.0, [LEADER], group=draw.rng.randrange(12))
 
 
-def _blink(draw: Draw) -> Action:
+def _followers_off(draw: Draw) -> Action:
     """Generate a brief power-off of followers that are cut off from their leader. They must still honour its lease."""
-    return Action("blink", 0, draw.seconds(0.05, 0.8), [LEADER], {"cut_s": draw.seconds(1, 6)})
+    return Action("power-off", 0, draw.seconds(0.05, 0.8), [LEADER], {"others-cut-for": draw.seconds(1, 6)})
 
 
 def _burst(draw: Draw) -> Action:
@@ -183,29 +184,32 @@ def _burst(draw: Draw) -> Action:
 
 DRAWN: Final[dict[str, Callable[[Draw], Action]]] = {
     "power-off": _power_off,
-    "disk-loss": _disk_loss,
+    "power-off:wipe": _wipe,
     "partition": _partition,
-    "links": _links,
-    "flapping": _flapping,
+    "latency:both-ways": _bad_links,
+    "partition:flap": _flapping,
     "pause": _pause,
-    "clock-rate": _clock_rate,
-    "wall-jump": _wall_jump,
-    "fsync-failure": _failed_fsync,
-    "slow-disk": _slow_disk,
+    "clock-drift:monotonic": _clock_drift,
+    "clock-skew:stays": _clock_skew,
+    "disk-error:syncs": _failed_fsync,
+    "slow-disk:up-to": _slow_disk,
     "disk-error": _disk_error,
-    "full-disk": _full_disk,
+    "disk-full": _disk_full,
     "bit-rot": _bit_rot,
     "move": _move,
     "transfer": _transfer,
-    "blink": _blink,
+    "power-off:others-cut-for": _followers_off,
     "burst": _burst,
 }
 """The kinds of fault that any seed can draw; some features have kinds of their own."""
 
 NODE_FAULTS: Final = ("power-off", "power-off", "pause", "partition")
 """Kinds for a node of any role."""
-STRIKES: Final = (*NODE_FAULTS, *NODE_FAULTS, "disk-loss", "bit-rot", "fsync-failure", "slow-disk")
+STRIKES: Final = (*NODE_FAULTS, *NODE_FAULTS, "power-off:wipe", "bit-rot", "disk-error:syncs", "slow-disk:up-to")
 """Kinds for the moment at which a probe is hit."""
+
+REPLACING: Final = ("power-off:wipe", "bit-rot", "move")
+"""After these there may be no quorum to spare."""
 
 ACTIONS_MAX: Final = (3, 8, 16)
 """Each seed chooses one. Few faults leave protocols time to run, many leave no time to recover."""
@@ -225,7 +229,7 @@ def generate(seed: int, plant: str | None = None, wanted: Collection[str] = ()) 
     rng, method = draw.rng, list(scenario.method)
     for _ in range(rng.choice([0, 0, 1, 2])):
         at, targets = round(rng.uniform(0.3, scenario.safety_s), 3), [rng.choice(draw.services)]
-        method.append(replace(DRAWN[rng.choice([*NODE_FAULTS, "links"])](draw), at=at, targets=targets))
+        method.append(replace(DRAWN[rng.choice([*NODE_FAULTS, "latency:both-ways"])](draw), at=at, targets=targets))
     causes, share = method[:], rng.choice([0.0, 0.3, 0.6])
     method = [_after(rng.choice(causes), it, draw, scenario) if rng.random() < share else it for it in method]
     method += [_after(rng.choice(method), strike(draw), draw, scenario) for _ in range(rng.randint(0, STRIKES_MAX))]
@@ -243,7 +247,7 @@ def generate(seed: int, plant: str | None = None, wanted: Collection[str] = ()) 
 
 def with_method(scenario: Scenario, method: list[Action]) -> Scenario:
     """Return the scenario with these actions, in order of time."""
-    replacing = any(action.action in ("disk-loss", "bit-rot", "move") for action in method)  # no quorum to spare
+    replacing = any(action.kind in REPLACING for action in method)
     return replace(scenario, method=sorted(method, key=lambda it: it.at), dark="" if replacing else scenario.dark)
 
 
@@ -320,8 +324,7 @@ def schedule(draw: Draw, safety_s: float) -> list[Action]:
     for _ in range(rng.randint(2, rng.choice(ACTIONS_MAX))):
         action = DRAWN[rng.choice(kinds)](draw)
         at = round(rng.uniform(0.3, safety_s), 3)
-        options = action.with_
-        if action.targets == [LEADER] and "of" not in options:
-            options = options | {"of": rng.randrange(12)}
-        actions.append(replace(action, at=at, with_=options))
+        if action.targets == [LEADER] and action.group is None:
+            action = action.of_group(rng.randrange(12))
+        actions.append(replace(action, at=at))
     return sorted(actions, key=lambda a: a.at)

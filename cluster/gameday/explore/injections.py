@@ -1,7 +1,7 @@
-"""The actions of a scenario by name. Each takes the action and its resolved targets, and returns its undo.
+"""The actions of a scenario by kind. Each takes the action and its resolved targets, and returns its undo.
 
-Faults that game days have are injected through the nemesis. The others need the simulator: they reorder messages,
-change the rate of a monotonic clock, or cut the power at the n-th message.
+Faults are injected through the nemesis, as in game days. Their variants need the simulator: they
+reorder messages, change the rate of a monotonic clock, or cut the power at the n-th message.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from cluster.core.placement import Candidate, replacement
 from cluster.gameday.explore import disks, tables
 from cluster.gameday.explore.database import TABLE
 from cluster.gameday.explore.faults import ExploredFaults, Injection, Undo
-from cluster.gameday.explore.scenario import ANY_FAULT, Action, Skipped
+from cluster.gameday.explore.language.variants import AfterMessages, BothWays, Flap, Monotonic, OthersCutFor
+from cluster.gameday.explore.scenario import Action, Skipped
 from cluster.gameday.explore.subjects import balancing, encryption, releases, splits
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.state import ControlState, NotActing
@@ -26,31 +27,31 @@ from cluster.sim.network import LinkProfile
 from loadgen.schema import later_body
 
 HAND_OVER_S: Final = 4.0
+ENDED_BY_HEALING: Final = ("power-off", "pause", "partition", "disk-error", "disk-full", "disk-read-only")
+"""The faults that :meth:`ExploredFaults.heal` ends without their undo, which might start a node that is to stay off."""
+
+
+def _fault(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    """Inject any fault of game days or of a plug-in, and return its undo."""
+    kind, seed, nodes = action.action, f"{faults.sim.seed}/{action.at}", faults.nodes()
+    try:
+        pairs = fault_types()[kind](action.with_).pairs([it for it in nodes if it.name in targets], nodes, Random(seed))
+    except InputError as error:
+        raise Skipped from error
+    fault = faults.inject(kind, targets, action.with_, pairs=pairs, seed=seed)
+    return fault.heal if kind in ENDED_BY_HEALING else faults.undo_of(fault)
 
 
 def _power_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    options = {"unsynced": action.with_.get("unsynced", "lose")}
-    return faults.inject("power-off", faults.machine().running(targets), options).heal
+    return _fault(faults, action, faults.machine().running(targets))
 
 
-def _any_fault(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """Inject the game-day or plug-in fault that the action names, with playbook options; return its undo."""
-    kind, options, seed = action.with_["name"], action.with_.get("options", {}), f"{faults.sim.seed}/{action.at}"
-    nodes = faults.nodes()
-    try:
-        pairs = fault_types()[kind](options).pairs([it for it in nodes if it.name in targets], nodes, Random(seed))
-    except InputError as error:
-        raise Skipped from error
-    return faults.undo_of(faults.inject(kind, targets, options, pairs=pairs, seed=seed))
-
-
-def _midway_off(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    """Power off each target once ``messages`` of its messages have reached storage nodes."""
+def _after_messages(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     left, network = faults.messages_left, faults.sim.network
     meant = [name for name in targets if faults.sim.nodes[name].state == "running" and name not in left]
     if not meant:
         raise Skipped
-    left |= dict.fromkeys(meant, int(action.with_["messages"]))
+    left |= dict.fromkeys(meant, AfterMessages(**action.with_).after_messages)
     before = network.watch
 
     def watched(at: float, source: str, target: str, payload: bytes) -> None:
@@ -72,12 +73,24 @@ def _midway_off(faults: ExploredFaults, action: Action, targets: list[str]) -> U
 
 
 def _partition(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    others = faults.others(targets, action.with_.get("from"))
-    return faults.cut(targets, others, str(action.with_.get("direction", "both")))
+    heal = _fault(faults, action, targets)
+
+    def undo() -> None:
+        faults.sim.note("heal", targets=targets)  # for the diagram of a failure
+        heal()
+
+    return undo
 
 
-def _links(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    profile = LinkProfile(**{key: value for key, value in action.with_.items() if key != "of"})
+def _cut(faults: ExploredFaults, action: Action, targets: list[str], options: dict[str, Any]) -> Undo:
+    """Inject a partition as a part of another action."""
+    return _partition(faults, Action("partition", action.at, with_=options), targets)
+
+
+def _both_ways(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    link = BothWays(**action.with_)
+    shares = (link.loss, link.duplicate, link.reorder)
+    profile = LinkProfile(link.delay, link.jitter, *shares, link.reorder_by, link.per_byte)
     pairs = list(faults.pairs(targets))
     for source, target in pairs:
         faults.sim.network.shape(source, target, profile)
@@ -89,12 +102,12 @@ def _links(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     return unshape
 
 
-def _flapping(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    period, end = float(action.with_["period_s"]), faults.sim.now + action.for_
-    others, direction = faults.others(targets, None), str(action.with_["direction"])
+def _flap(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
+    period, end = Flap(**action.with_).flap, faults.sim.now + action.for_
+    options = _without(action, "flap")
 
     def down() -> None:
-        heal = faults.cut(targets, others, direction)
+        heal = _cut(faults, action, targets, options)
         faults.at(faults.sim.now + period / 2, lambda: up(heal))
 
     def up(heal: Undo) -> None:
@@ -105,34 +118,40 @@ def _flapping(faults: ExploredFaults, action: Action, targets: list[str]) -> Non
     down()
 
 
+def _without(action: Action, option: str) -> dict[str, Any]:
+    """The options of a variant that the fault itself has."""
+    return {name: value for name, value in action.with_.items() if name != option}
+
+
 def _pause(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    return faults.inject("pause", [name for name in targets if faults.sim.nodes[name].state == "running"], {}).heal
+    return _fault(faults, action, [name for name in targets if faults.sim.nodes[name].state == "running"])
 
 
-def _clock_rate(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+def _monotonic(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     def set_rate(rate: float) -> None:
         for name in targets:
             faults.sim.nodes[name].clock.set_rate(rate)
 
-    set_rate(1.0 + float(action.with_["error"]))
+    drift = Monotonic(**action.with_)
+    sign = 1 if drift.direction == "ahead" else -1
+    set_rate(1.0 + sign * drift.percent / 100)
     return lambda: set_rate(1.0)
 
 
-def _wall_jump(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
-    seconds = action.with_["seconds"]
-    faults.inject("clock-skew", targets, {"by": abs(seconds), "direction": "ahead" if seconds > 0 else "back"})
+def _stays(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
+    faults.inject("clock-skew", targets, _without(action, "stays"))
 
 
 def _transfer(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     host = next(host for host in faults.cluster.hosts() if host.name == targets[0])
-    group = faults.cluster.groups()[int(action.with_.get("of", 0)) % len(faults.cluster.groups())]
+    group = faults.cluster.groups()[(action.group or 0) % len(faults.cluster.groups())]
     host.replicas[group].relinquish()
 
 
 def _hand_over(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     """Ask a leader to transfer leadership to another voter, whether or not that voter is healthy."""
     groups = faults.cluster.groups()
-    group = groups[int(action.with_["of"]) % len(groups)]
+    group = groups[(action.group or 0) % len(groups)]
     replica = next(host for host in faults.cluster.hosts() if host.name == targets[0]).replicas[group].group
     others = [member.replica for member in replica.config.voters if member.replica != replica.replica]
     if not others:
@@ -151,11 +170,13 @@ def _drain(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     return lambda: ask(undo=True)
 
 
-def _blink(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    followers = faults.others(targets, "storage")
-    heal = faults.cut(targets, followers, "both")
-    faults.at(faults.sim.now + float(action.with_["cut_s"]), heal)
-    return _power_off(faults, action, followers) if faults.machine().running(followers) else lambda: None
+def _others_cut_for(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
+    followers = faults.others(targets, "role=storage")
+    heal = _cut(faults, action, targets, {"from": "role=storage"})
+    faults.at(faults.sim.now + OthersCutFor(**action.with_).others_cut_for, heal)
+    if not faults.machine().running(followers):
+        return lambda: None
+    return _power_off(faults, Action("power-off", action.at, with_=_without(action, "others-cut-for")), followers)
 
 
 def _move(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -230,23 +251,18 @@ def _restore(faults: ExploredFaults, action: Action, targets: list[str]) -> None
 
 
 INJECTIONS: Final[dict[str, Injection]] = {
-    ANY_FAULT: _any_fault,
     "power-off": _power_off,
-    "midway-off": _midway_off,
-    "disk-loss": disks.disk_loss,
+    "power-off:wipe": disks.wipe,
+    "power-off:after-messages": _after_messages,
+    "power-off:others-cut-for": _others_cut_for,
     "partition": _partition,
-    "links": _links,
-    "flapping": _flapping,
+    "partition:flap": _flap,
+    "latency:both-ways": _both_ways,
     "pause": _pause,
-    "clock-rate": _clock_rate,
-    "wall-jump": _wall_jump,
-    "fsync-failure": disks.failed_fsync,
-    "slow-disk": disks.slow_disk,
-    "disk-error": disks.disk_error,
-    "full-disk": disks.full_disk,
-    "filling-disk": disks.full_disk,
-    "read-only-disk": disks.read_only_disk,
-    "lost-write": disks.lost_write,
+    "clock-drift:monotonic": _monotonic,
+    "clock-skew:stays": _stays,
+    "slow-disk:up-to": disks.slow_disk,
+    "disk-error:once": disks.fail_one_sync,
     "bit-rot": disks.bit_rot,
     "add-index": _add_index,
     "drop-index": _drop_index,
@@ -258,7 +274,6 @@ INJECTIONS: Final[dict[str, Injection]] = {
     "drain": _drain,
     "deploy": releases.deploy,
     "roll-back": releases.roll_back,
-    "blink": _blink,
     "burst": _burst,
     "move": _move,
     "restore": _restore,
@@ -267,3 +282,7 @@ INJECTIONS: Final[dict[str, Injection]] = {
     "disable-key": encryption.disable_key,
     "split": splits.split,
 }
+
+
+def injection_of(action: Action) -> Injection:
+    return INJECTIONS.get(action.kind, _fault)

@@ -18,6 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from blackstart._shared.documents.problems import nearest
+from chaos.search.result import Coverage
 from cluster.core.paxos.errors import ProtocolBroken
 from cluster.gameday.checks import archive_agrees, indexes
 from cluster.gameday.evidence.index_dump import Dumper
@@ -26,7 +27,7 @@ from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.coverage import CallCoverage
 from cluster.gameday.explore.disaster import unrecovered
 from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.injections import INJECTIONS
+from cluster.gameday.explore.injections import injection_of
 from cluster.gameday.explore.scenario import ANY_STEP, BOOTSTRAP_S, Action, Scenario
 from cluster.gameday.explore.settled import scrubbed, unfinished
 from cluster.gameday.explore.subjects import interference, leaks, releases, repair
@@ -117,6 +118,8 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     acknowledged: int
     fingerprint: int
     seen: dict[str, dict[str, int]]
+    covered: Coverage = msgspec.field(default_factory=Coverage)
+    """As the search of any system counts it."""
     calls: list[str] | None = None
     """Functions of the cluster that were entered, if recorded."""
     callbacks: int = 0
@@ -145,7 +148,7 @@ def play(
     """Run a scenario. ``on_begin`` may inspect the cluster before anything runs, and ``on_end`` before teardown."""
     began = time.process_time()
     with ExploredCluster(scenario, planted) as cluster:
-        faults = ExploredFaults(cluster, INJECTIONS)
+        faults = ExploredFaults(cluster, injection_of)
         if on_begin is not None:
             on_begin(cluster)
         if calls is not None:
@@ -174,11 +177,19 @@ def play(
             acknowledged=cluster.acknowledged(),
             fingerprint=cluster.sim.fingerprint,
             seen=_seen(cluster, faults),
+            covered=_covered(cluster, faults, len(left)),
             calls=calls.names() if calls is not None else None,
             callbacks=cluster.sim.loop.callbacks,
             messages=cluster.sim.network.counters.sent,
             reached=[(*pair, at - faults.began_s) for pair, at in faults.triggers.reached.items()],
         )
+
+
+def _covered(cluster: ExploredCluster, faults: ExploredFaults, left_out: int) -> Coverage:
+    elections = [entry for entry in cluster.sim.events if entry["event"] == "leader-elected"]
+    later = sum(entry["t"] > faults.began_s for entry in elections)
+    counts = {"schedules": 1, "left_out": left_out, "elections": later, "operations": len(cluster.history)}
+    return msgspec.structs.replace(faults.covered, **counts)
 
 
 def _why_not(action: Action, faults: ExploredFaults) -> str:

@@ -19,10 +19,11 @@ from cluster.gameday.explore import features
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.database import ITEM_BYTES
 from cluster.gameday.explore.faults import ExploredFaults
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.picture import draw
 from cluster.gameday.explore.plain_words import in_plain_words
 from cluster.gameday.explore.play import PROPERTIES, ScenarioOutcome, play
-from cluster.gameday.explore.scenario import Scenario, from_yaml, to_yaml
+from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.plants import Planted
 from cluster.gameday.simulated.clock import START_BOOT_S
 from cluster.gameday.simulated.system import SHARED

@@ -1,7 +1,8 @@
 """A scenario: topology, network conditions, load and a fault schedule. Pure data, generated from a seed by
 :mod:`cluster.gameday.explore.generator`.
 
-Scenarios, including shrunk ones, are saved and loaded as YAML (:func:`to_yaml`, :func:`from_yaml`).
+Its faults have the names and options that they have in playbooks.
+:mod:`cluster.gameday.explore.language.file` saves and loads it.
 """
 
 from __future__ import annotations
@@ -9,14 +10,11 @@ from __future__ import annotations
 from typing import Annotated, Any, Final, Literal
 
 import msgspec
-import yaml
 
-from blackstart._shared.documents.problems import suggest
-from blackstart.errors import InputError
 from chaos.faults.registry import faults
+from cluster.gameday.explore.language.variants import VARIANTS
 from cluster.gameday.machines.database import Database
 from cluster.gameday.machines.simulated import SimulatedMachine
-from cluster.node.config import Limits
 
 NODES_MAX: Final = 8
 """Storage nodes, control-plane nodes and MemDS together."""
@@ -27,7 +25,7 @@ ARCHIVE: Final = "archive"
 """The role of the archive's node, and its name."""
 
 LEADER: Final = "leader"
-"""A target that resolves to the leader of group ``of`` (an index into the table's groups) when the action starts."""
+"""A target that resolves to the leader of the action's ``group`` when the action starts."""
 HIT: Final = "hit"
 """A target that resolves to the node that hit the probe of the action's trigger."""
 ANY_STEP: Final = "any"
@@ -36,16 +34,15 @@ ANY_STEP: Final = "any"
 IDENTITY: Final = "identity-a"
 
 FAULTS: Final = (
-    "power-off", "disk-loss", "partition", "links", "flapping", "pause", "clock-rate", "wall-jump", "fsync-failure",
-    "slow-disk", "disk-error", "full-disk", "bit-rot", "move", "transfer", "blink", "midway-off", "add-index",
-    "drop-index", "make-table", "delete-table", "lost-write", "read-only-disk", "filling-disk",
-    "activate", "hand-over", "drain", "split", "disable-key", "give-key", "grow", "restore",
-    "deploy", "roll-back", "burst",
+    "power-off", "partition", "pause", "disk-error", "disk-full", "disk-read-only", "bit-rot", "drain",
+    *(f"{fault}:{option}" for fault, options in VARIANTS.items() for option in options),
 )  # fmt: skip
-"""The kinds of action that seeds generate."""
-
-ANY_FAULT: Final = "fault"
-"""The action for any other fault that works in the simulator: ``with: {name: latency, options: {delay: 1s}}``."""
+"""The kinds of fault that seeds generate."""
+OPERATIONS: Final = (
+    "move", "transfer", "hand-over", "split", "grow", "burst", "add-index", "drop-index", "make-table", "delete-table",
+    "activate", "deploy", "roll-back", "disable-key", "give-key", "restore",
+)  # fmt: skip
+"""The other actions: what an operator or a customer asks of the database."""
 
 
 def extra_faults() -> list[str]:
@@ -80,12 +77,26 @@ class Action(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     targets: list[str] = []
     with_: dict[str, Any] = msgspec.field(default={}, name="with")
     when: Trigger | None = None
+    group: int | None = None
+    """With the target :data:`LEADER`: an index into the table's groups; the first by default."""
+
+    @property
+    def kind(self) -> str:
+        """Its name, and the option that makes it a variant: ``partition:flap``."""
+        for option in VARIANTS.get(self.action, ()):
+            if option in self.with_:
+                return f"{self.action}:{option}"
+        return self.action
+
+    def of_group(self, group: int) -> Action:
+        """The action with that group, if it is aimed at a leader."""
+        return msgspec.structs.replace(self, group=group) if self.targets == [LEADER] else self
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated run's topology, load and faults. Times are virtual seconds; probabilities per message or sync."""
 
-    explore: int = 1
+    explore: int = 2
     """Version of this format."""
     seed: int
     title: str = ""
@@ -205,42 +216,3 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 SCHEDULES: Final = ("bootstrap", "method", "unrelated")
 """The fields of a scenario that list actions."""
-
-
-def to_yaml(scenario: Scenario, head: str = "") -> str:
-    """Serialize a scenario, omitting unused fields, with ``head`` as a leading comment."""
-    value = msgspec.to_builtins(scenario)
-    value = {key: item for key, item in value.items() if item not in ("", None) and item is not False}
-    if not scenario.upgrade:
-        del value["format"], value["older"]
-    for name in ("pairs", "core_wait_s", "knobs", "buggify", "scrub_bytes_per_s", "bootstrap", "unrelated", "retries"):
-        if not value[name]:
-            del value[name]
-    for action in (action for name in SCHEDULES for action in value.get(name, ())):
-        if action["when"] is None:
-            del action["when"]
-    value["method"] = value.pop("method")  # last, so that actions can be appended
-    comment = "".join(f"# {line}\n" for line in head.splitlines())
-    return comment + str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True, width=110))
-
-
-def from_yaml(text: str, name: str) -> Scenario:
-    """Parse a scenario from YAML. Raises :class:`InputError`, naming the source ``name``, if it is invalid."""
-    try:
-        scenario = msgspec.convert(yaml.safe_load(text), Scenario)
-        msgspec.convert(scenario.knobs, Limits)
-    except (yaml.YAMLError, msgspec.ValidationError) as error:
-        raise InputError(f"{name} is no scenario of blackstart explore: {error}") from error
-    if wrong := [knob for knob, value in scenario.knobs.items() if knob not in Limits.__struct_fields__ or value <= 0]:
-        hint = f"Knobs take positive values. There are {', '.join(Limits.__struct_fields__)}."
-        raise InputError(f"{name}: the knob '{wrong[0]}' is unknown or not positive", hint=hint)
-    actions = [action for schedule in SCHEDULES for action in getattr(scenario, schedule)]
-    extra = {str(a.with_.get("name")) for a in actions if a.action == ANY_FAULT}
-    unknown = sorted({a.action for a in actions} - {*FAULTS, ANY_FAULT} | extra - {*extra_faults()})
-    if scenario.explore != 1:
-        raise InputError(f"{name} has version {scenario.explore}; this release reads version 1")
-    if unknown:
-        raise InputError(f"{name}: there is no action '{unknown[0]}'{suggest(unknown[0], FAULTS)}")
-    if wrong := sorted(scenario.ops.keys() - {*OPS, "twrite", "tread"}):
-        raise InputError(f"{name}: there is no operation '{wrong[0]}'{suggest(wrong[0], list(OPS))}")
-    return scenario

@@ -1,17 +1,16 @@
 """Shrinks a failing scenario: fewer and shorter actions, a smaller cluster, a reliable network.
 
-Delta debugging over the actions, then one simplification after the other, each kept only
-if the scenario still breaks the same property. Scenarios are deterministic, so each try is one run.
+Each is kept only if the scenario still breaks the same property. Scenarios are deterministic, so each try is one run.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from blackstart._shared.delta_debugging import remove_needless
+from chaos.search.shrinker import Shrinker
 from cluster.gameday.explore import features
 from cluster.gameday.explore.play import Finding, play
 from cluster.gameday.explore.scenario import Action, Scenario
@@ -40,72 +39,59 @@ class Shrunk(NamedTuple):
     tries: int
 
 
-class _Search:
-    def __init__(self, planted: Planted | None, told: Callable[[str], None], tries_max: int) -> None:
+class ScenarioShrinker(Shrinker[Scenario, Action]):
+    def __init__(
+        self, first: Scenario, finding: Finding, planted: Planted | None, told: Callable[[str], None], plays_max: int
+    ) -> None:
+        super().__init__(first, plays_max)
+        self.finding = finding
+        """Of the best scenario."""
         self._planted = planted
-        self.tries_max = tries_max
         self._told = told
-        self.tries = 0
-        self.best: Scenario
-        self.finding: Finding
 
-    def first(self, scenario: Scenario) -> bool:
-        """Return whether the scenario fails, and record the finding to preserve."""
-        finding = self._play(scenario)
-        if finding is None:
-            return False
-        self.best, self.finding = scenario, finding
-        return True
+    def actions(self) -> Sequence[Action]:
+        return self.best.method
 
-    def keep(self, scenario: Scenario) -> bool:
-        """Run a simpler scenario and keep it as the best so far if it violates the same property; True if kept."""
-        if scenario == self.best or self.tries >= self.tries_max:
-            return False
-        finding = self._play(scenario)
+    def with_actions(self, actions: list[Action]) -> Scenario:
+        return msgspec.structs.replace(self.best, method=actions)
+
+    def simpler_actions(self, action: Action) -> Iterator[Action]:
+        if action.for_ > 0.1:
+            yield msgspec.structs.replace(action, for_=round(action.for_ / 2, 2))
+        if len(action.targets) > 1:
+            yield msgspec.structs.replace(action, targets=action.targets[:-1])
+        yield msgspec.structs.replace(action, at=round(action.at, 1), for_=round(action.for_, 1) or action.for_)
+
+    def simpler_settings(self) -> Iterator[Scenario]:
+        yield from _plainer(self)
+        yield from _calmer(self)
+
+    def fails(self, case: Scenario) -> bool:
+        self._told(f"try {self.plays + 1}, {len(self.best.method)} actions, {self.finding.prop}")
+        finding = play(case, self._planted).finding
         if finding is None or finding.prop != self.finding.prop:
             return False
-        self.best, self.finding = scenario, finding
+        self.finding = finding
         return True
-
-    def _play(self, scenario: Scenario) -> Finding | None:
-        self.tries += 1
-        if self.tries > 1:
-            self._told(f"try {self.tries}, {len(self.best.method)} actions, {self.finding.prop}")
-        return play(scenario, self._planted).finding
 
 
 def shrink(
     scenario: Scenario, planted: Planted | None, told: Callable[[str], None], tries_max: int = TRIES_MAX
 ) -> Shrunk | None:
     """Reduce a scenario in at most ``tries_max`` runs; None if it does not fail. ``told`` receives progress."""
-    search = _Search(planted, told, tries_max)
-    before = len(scenario.method)
-    if not search.first(scenario):
+    finding = play(scenario, planted).finding
+    if finding is None:
         return None
-    changed = True
-    while changed and search.tries < tries_max:
-        changed = _fewer_actions(search)
-        for plainer in _plainer(search):
-            changed = search.keep(plainer) or changed
-        for calmer in _calmer(search):
-            changed = search.keep(calmer) or changed
-        for simpler in _shorter(search):
-            changed = search.keep(simpler) or changed
+    search = ScenarioShrinker(scenario, finding, planted, told, tries_max - 1)
+    search.shrink()
     end = search.finding.at_s  # includes the deployment time, which leaves a margin
     search.keep(msgspec.structs.replace(search.best, safety_s=round(min(search.best.safety_s, end), 2)))
     title = f"Seed {scenario.seed}, reduced: {search.finding.prop}"
     best = msgspec.structs.replace(search.best, title=title, fails=search.finding.prop)
-    return Shrunk(best, search.finding, before, search.tries)
+    return Shrunk(best, search.finding, len(scenario.method), search.plays + 1)
 
 
-def _fewer_actions(search: _Search) -> bool:
-    def keep(method: list[Action]) -> bool:
-        return search.keep(msgspec.structs.replace(search.best, method=method))
-
-    return remove_needless(lambda: search.best.method, keep)
-
-
-def _plainer(search: _Search) -> Iterator[Scenario]:
+def _plainer(search: ScenarioShrinker) -> Iterator[Scenario]:
     """Yield variants with one feature or knob removed, or with only transactions."""
     if search.best.pairs:
         yield msgspec.structs.replace(search.best, pairs=0.0)
@@ -130,32 +116,10 @@ def _plainer(search: _Search) -> Iterator[Scenario]:
             yield msgspec.structs.replace(search.best, ops=ops)
 
 
-def _calmer(search: _Search) -> Iterator[Scenario]:
+def _calmer(search: ScenarioShrinker) -> Iterator[Scenario]:
     """Yield each simplification of the best scenario, unless a stronger one already applies. Otherwise the search would
     alternate between one and two keys until it ran out of tries."""
     for at, calm in enumerate(CALM):
         simpler = [later for later in CALM[at + 1 :] if later.keys() == calm.keys()]
         if not any(msgspec.structs.replace(search.best, **later) == search.best for later in simpler):
             yield msgspec.structs.replace(search.best, **calm)
-
-
-def _shorter(search: _Search) -> Iterator[Scenario]:
-    """Yield variants of the best scenario in which one action is shorter, has fewer targets or a rounder time."""
-    for at in range(len(search.best.method)):
-        for change in (_half, _fewer_targets, _rounder):
-            if at < len(search.best.method):
-                method = list(search.best.method)
-                method[at] = change(method[at])
-                yield msgspec.structs.replace(search.best, method=method)
-
-
-def _half(action: Action) -> Action:
-    return msgspec.structs.replace(action, for_=round(action.for_ / 2, 2)) if action.for_ > 0.1 else action
-
-
-def _fewer_targets(action: Action) -> Action:
-    return msgspec.structs.replace(action, targets=action.targets[:-1]) if len(action.targets) > 1 else action
-
-
-def _rounder(action: Action) -> Action:
-    return msgspec.structs.replace(action, at=round(action.at, 1), for_=round(action.for_, 1) or action.for_)

@@ -20,10 +20,11 @@ from cluster.gameday.explore import coverage, workers
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.picture import draw
 from cluster.gameday.explore.plants import catalogue, planted
 from cluster.gameday.explore.play import PROPERTIES, _judge, play
-from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, Action, Scenario, from_yaml, to_yaml
+from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
 from cluster.gameday.explore.shrink import shrink
 from cluster.node.replicas.host import ReplicaHost
 from cluster.sim import invariants
@@ -38,7 +39,7 @@ EARLY = 24
 
 def test_seeds_draw_everything_there_is_within_the_limits() -> None:
     scenarios = [generate(seed) for seed in range(300)]
-    assert {action.action for scenario in scenarios for action in scenario.method} == set(FAULTS)
+    assert {action.kind for scenario in scenarios for action in scenario.method} == {*FAULTS, *OPERATIONS}
     for scenario in scenarios:
         names = [name for name, role, _, _ in scenario.nodes() if role not in (ARCHIVE, "identity", "gac")]
         assert len(names) <= NODES_MAX
@@ -46,23 +47,6 @@ def test_seeds_draw_everything_there_is_within_the_limits() -> None:
         assert all(0 <= action.at <= scenario.safety_s for action in scenario.method)
         assert scenario == generate(scenario.seed)
     assert len({msgspec.json.encode(scenario) for scenario in scenarios}) == len(scenarios)
-
-
-def test_a_scenario_survives_being_written() -> None:
-    for seed in range(20):
-        scenario = generate(seed)
-        assert from_yaml(to_yaml(scenario, "why\nand how"), "x.yaml") == scenario
-
-
-@pytest.mark.parametrize("text", ["[]", "explore: 1", "explore: 1\nseed: x", "a: b: c", "explore: 2\nseed: 1"])
-def test_a_file_that_is_no_scenario_is_refused_by_name(text: str) -> None:
-    with pytest.raises(InputError, match=r"x\.yaml"):
-        from_yaml(text, "x.yaml")
-
-
-def test_an_unknown_fault_is_refused() -> None:
-    with pytest.raises(InputError, match="meteor"):
-        from_yaml(to_yaml(Scenario(seed=1, method=[Action("meteor", 1.0)])), "x.yaml")
 
 
 @pytest.mark.parametrize("name", slow_except(FOUND_EARLY, "ack-before-fsync", "apply-on-two"))
@@ -75,14 +59,17 @@ def test_a_planted_bug_is_found(name: str) -> None:
 
 def test_nothing_of_a_simulation_that_was_played_stays_in_memory() -> None:
     # SQLite holds open files where the collector cannot see it: of nodes that crashed, lost their disk, or just ended.
-    method = [Action("disk-loss", 0.3, 0.3, ["storage-b1"]), Action("power-off", 1.0, 0.3, ["storage-a1"])]
+    method = [
+        Action("power-off", 0.3, 0.3, ["storage-b1"], {"wipe": True}),
+        Action("power-off", 1.0, 0.3, ["storage-a1"]),
+    ]
     simulations: list[weakref.ref[Simulation]] = []
     gc.collect()
     before = len(apsw.connections()), len(apsw.vfs_names())
     for seed in range(2):
         scenario = Scenario(seed=seed, safety_s=1.5, method=method)
         outcome = play(scenario, on_begin=lambda cluster: simulations.append(weakref.ref(cluster.sim)))
-        assert outcome.seen["faults"] == {"disk-loss": 1, "power-off": 1}
+        assert outcome.seen["faults"] == {"power-off:wipe": 1, "power-off": 1}
     gc.collect()
     assert [ref() for ref in simulations] == [None] * 2
     assert (len(apsw.connections()), len(apsw.vfs_names())) == before
@@ -92,7 +79,7 @@ def test_what_is_meant_for_nodes_that_a_smaller_cluster_lacks_is_skipped() -> No
     """Shrinking takes nodes away; their actions must then do nothing rather than break."""
     gone = [
         Action("power-off", 0.5, 0.5, ["storage-c2"]),
-        Action("partition", 1.0, 0.5, [LEADER], {"from": ["storage-b2"]}),
+        Action("partition", 1.0, 0.5, [LEADER], {"from": "node=storage-b2"}),
     ]
     outcome = play(Scenario(seed=1, safety_s=2.0, method=gone))
     assert outcome.finding is None
@@ -164,7 +151,7 @@ def test_the_picture_of_a_broken_control_plane_shows_the_nodes_that_it_is_on() -
 
 def test_the_picture_of_a_history_ends_with_the_operations_that_contradict() -> None:
     """Not with the messages of the closing reads, seconds later, by which the checkers judge."""
-    fsync = Action("fsync-failure", 7.9, 0.1, ["leader"], {"of": 1})
+    fsync = Action("disk-error", 7.9, 0.1, [LEADER], {"fails": "syncs"}, group=1)
     scenario = Scenario(seed=2, clients=1, partitions=1, rate=2.0, keys=1, ops={"put": 1.0}, lease_s=1.5,
                         renewal_s=0.3, delay_s=0.0003, jitter_s=0.0005, sync_s=(0.0005, 0.002), safety_s=9.59,
                         method=[fsync])  # fmt: skip
@@ -177,7 +164,7 @@ def test_the_picture_of_a_history_ends_with_the_operations_that_contradict() -> 
     words = [text for text in ElementTree.fromstring(draw(scenario, plant)).itertext() if text.strip()]
     times = [float(word) for word in words if re.fullmatch(r"\d+\.\d{4}", word)]
     assert times[-1] <= finding.done_s
-    assert "fsync-failure" in "".join(words)
+    assert "disk-error" in "".join(words)
     told = " ".join(words[-3:])
     assert f"{finding.done_s:.4f} durability" in " ".join(told.split())
     assert "{'what'" not in told
@@ -250,7 +237,7 @@ def test_a_disk_lost_in_the_second_of_its_making_has_a_successor_of_its_own(monk
         return value
 
     monkeypatch.setattr(ReplicaHost, "_incarnation", noted)
-    lost = Action("disk-loss", 0.05, 0.02, ["storage-c1"])
+    lost = Action("power-off", 0.05, 0.02, ["storage-c1"], {"wipe": True})
     for seed in range(4):
         lives.clear()
         assert play(Scenario(seed=seed, clients=1, rate=10.0, safety_s=0.3, method=[lost])).finding is None

@@ -54,10 +54,17 @@ def test_a_btree_that_rots_is_rebuilt(then: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "kind", ["full-disk", "fsync-failure", "disk-error", "lost-write", "read-only-disk", "filling-disk"]
+    ("kind", "options"),
+    [
+        ("disk-full", {}),
+        ("disk-full", {"left-mib": 1}),
+        ("disk-error", {"fails": "syncs"}),
+        ("disk-error", {"fails": "writes"}),
+        ("disk-error", {"once": True}),
+        ("disk-read-only", {}),
+    ],
 )
-def test_a_leader_whose_disk_takes_no_writes_hands_over_at_once_and_comes_back(kind: str) -> None:
-    options = {"disk-error": {"op": "write"}, "filling-disk": {"left": 1 << 20}}.get(kind, {})
+def test_a_leader_whose_disk_takes_no_writes_hands_over_at_once_and_comes_back(kind: str, options: Any) -> None:
     told: list[dict[str, Any]] = []
     played(Action(kind, 3.0, 1.5, [LEADER], options), on_end=lambda cluster, faults: told.extend(cluster.sim.events))
     trouble = next(event for event in told if event["event"] == "disk-trouble")
@@ -72,7 +79,7 @@ def test_a_disk_that_cannot_be_read_during_a_rebuild_is_waited_for() -> None:
     """Seed 30: the failure escaped the task that rebuilds, and was taken for a bug."""
     rotten, unreadable = (
         rot(6.0, "btree", "bit-flip", "scrub"),
-        Action("disk-error", 6.0001, 0.5, [VICTIM], {"op": "read"}),
+        Action("disk-error", 6.0001, 0.5, [VICTIM], {"fails": "reads"}),
     )
     events = played(rotten, unreadable).seen["events"]
     assert events["disk-trouble"] >= 1
@@ -81,7 +88,7 @@ def test_a_disk_that_cannot_be_read_during_a_rebuild_is_waited_for() -> None:
 def test_rows_outlive_a_time_in_which_no_disk_of_their_group_can_be_read() -> None:
     """Seed 5708: each replica took its B-tree for damaged and removed it, with the log trimmed and no peer left."""
     nodes = ["storage-a1", "storage-b1", "storage-c1"]
-    method = [Action("power-off", 5.0, 0.1, nodes), Action("disk-error", 5.2, 6.0, nodes, {"op": "read"})]
+    method = [Action("power-off", 5.0, 0.1, nodes), Action("disk-error", 5.2, 6.0, nodes, {"fails": "reads"})]
     outcome = play(Scenario(seed=3, storage=3, rate=40.0, keys=200, small_limits=True, safety_s=12.0, method=method))
     assert outcome.finding is None, outcome.finding
     assert outcome.seen["events"]["disk-trouble"] >= len(nodes)

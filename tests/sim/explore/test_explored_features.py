@@ -15,10 +15,11 @@ from cluster.gameday.explore.expiry import ExpiringWrite, misjudged
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.features import FEATURES
 from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.plants import catalogue, planted, scenario_of
 from cluster.gameday.explore.play import QUIET, UNDECIDED, play
 from cluster.gameday.explore.recorded import play_recorded
-from cluster.gameday.explore.scenario import ARCHIVE, LEADER, Action, Scenario, from_yaml, to_yaml
+from cluster.gameday.explore.scenario import ARCHIVE, LEADER, Action, Scenario
 from cluster.gameday.explore.shrink import shrink
 from cluster.gameday.explore.survey import survey
 from cluster.gameday.explore.tables import DELETED, MADE, TableRequest, broken, others
@@ -60,22 +61,22 @@ def test_what_was_saved_before_there_were_features_is_read() -> None:
 
 def test_coordinators_that_lose_power_midway_leave_nothing_unfinished() -> None:
     method = [
-        Action("midway-off", 0.3, 1.0, ["router-a"], {"messages": 9}),
-        Action("midway-off", 1.4, 0.5, ["router-a", "router-b"], {"messages": 5}),
+        Action("power-off", 0.3, 1.0, ["router-a"], {"after-messages": 9}),
+        Action("power-off", 1.4, 0.5, ["router-a", "router-b"], {"after-messages": 5}),
     ]
     taken_over = 0
     for seed in range(4):
         scenario = msgspec.structs.replace(TRANSACTIONS, seed=seed, clients=2, method=method)
         outcome = play(scenario)
         assert outcome.finding is None, outcome.finding
-        assert outcome.seen["faults"] == {"midway-off": 2}
+        assert outcome.seen["faults"] == {"power-off:after-messages": 2}
         assert outcome.seen["features"] == {"transactions": 1}
         taken_over += outcome.seen["events"].get("transaction-taken-over", 0)
     assert taken_over
 
 
 def test_who_is_to_lose_power_midway_does_not_once_all_is_healed() -> None:
-    never = Action("midway-off", 0.5, 9.0, ["router-a"], {"messages": 10_000})
+    never = Action("power-off", 0.5, 9.0, ["router-a"], {"after-messages": 10_000})
     lives: list[int] = []
 
     def over(cluster: ExploredCluster, faults: ExploredFaults) -> None:
@@ -128,7 +129,7 @@ def test_transactions_and_plain_writes_meet_on_the_same_items() -> None:
 def test_indexes_are_added_and_dropped_under_load_and_are_right_in_the_end() -> None:
     method = [
         Action("add-index", 0.3),
-        Action("transfer", 0.8, 0.0, [LEADER], {"of": 0}),
+        Action("transfer", 0.8, 0.0, [LEADER], group=0),
         Action("drop-index", 1.5, 0.0, [], {"index": "by-value"}),
     ]
     rows: list[IndexRows | None] = []
@@ -229,7 +230,7 @@ def test_which_tables_may_be_there(asked: list[tuple[str, str]], there: bool, ke
 
 
 def test_what_expired_goes_and_what_was_written_anew_stays() -> None:
-    method = [Action("transfer", 1.5 + at, 0.0, [LEADER], {"of": at}) for at in range(3)]
+    method = [Action("transfer", 1.5 + at, 0.0, [LEADER], group=at) for at in range(3)]
     last: Counter[bool] = Counter()
 
     def over(cluster: ExploredCluster, faults: ExploredFaults) -> None:

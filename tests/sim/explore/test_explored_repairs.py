@@ -146,7 +146,7 @@ def test_a_learner_that_misses_the_beginning_is_told_again(monkeypatch: pytest.M
         on_parcels(self, sender, parcels, responder)
 
     monkeypatch.setattr(ReplicaHost, "_on_parcels", deaf)
-    lost = Action("disk-loss", 1.0, 0.1, ["autoadmin-c"])
+    lost = Action("power-off", 1.0, 0.1, ["autoadmin-c"], {"wipe": True})
     outcome = play(Scenario(seed=3, admins=3, clients=1, rate=10.0, safety_s=3.0, method=[lost]))
     assert outcome.finding is None, outcome.finding
     assert outcome.seen["events"]["replacement-done"] == 1
@@ -248,8 +248,8 @@ def test_a_leader_that_is_taken_for_lost_hands_over_before_its_node_replaces_it(
 
 def test_a_node_whose_clock_was_set_back_is_taken_back_after_it_lost_its_disk() -> None:
     """A new disk counts the node's lives from the wall clock, here from below what its peers remember."""
-    back = Action("wall-jump", 0.5, 0.0, ["storage-a1"], {"seconds": -600.0})
-    lost = Action("disk-loss", 1.0, 0.1, ["storage-a1"])
+    back = Action("clock-skew", 0.5, 0.0, ["storage-a1"], {"stays": True, "by": 600, "direction": "back"})
+    lost = Action("power-off", 1.0, 0.1, ["storage-a1"], {"wipe": True})
     ended: list[bool] = []
 
     def supported(cluster, faults) -> None:

@@ -10,12 +10,13 @@ import pytest
 
 from chaos.cli import run as cli
 from chaos.engine.records import resolved_playbook
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario, to_yaml
+from cluster.gameday.explore.language.file import to_yaml
+from cluster.gameday.explore.scenario import LEADER, Action, Scenario
 from cluster.gameday.planning.prepare import prepare
 from reports.judge import gather, judge
 from reports.rundir import RunDir
 
-BLINK = Action("blink", 2.0, 0.1, [LEADER], {"cut_s": 4.0})
+BLINK = Action("power-off", 2.0, 0.1, [LEADER], {"others-cut-for": 4.0})
 SAVED = Scenario(seed=1, title="Reduced", clients=2, rate=30.0, safety_s=7.0, lease_s=4.0, method=[BLINK])
 
 
@@ -36,7 +37,7 @@ def saved(tmp_path: Path) -> Path:
 def test_a_saved_scenario_passes_with_a_report(tmp_path: Path, saved: Path, capsys: pytest.CaptureFixture[str]) -> None:
     verdict, run, code = played(tmp_path, capsys, saved, "--runtime", "simulated")
     assert (code, verdict["verdict"], verdict["runtime"]) == (0, "passed", "simulated")
-    assert [(f["kind"], f["effect"]) for f in verdict["faults"]] == [("blink", "confirmed")]
+    assert [(f["kind"], f["effect"]) for f in verdict["faults"]] == [("power-off", "confirmed")]
     assert {c["name"]: c["result"] for c in verdict["checks"]}["explored"] == "ok"
     assert verdict["load"]["acknowledged_writes"] > 20
     assert run.report.stat().st_size > 10_000

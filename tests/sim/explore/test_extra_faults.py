@@ -4,13 +4,16 @@ import msgspec
 import pytest
 
 from blackstart.errors import InputError
+from chaos.faults.registry import faults
 from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import ANY_FAULT, Scenario, extra_faults, from_yaml, to_yaml
+from cluster.gameday.explore.scenario import Scenario, extra_faults
 
 
 def only(fault):
-    action = next(it for it in generate(0, wanted=[fault]).method if it.action == ANY_FAULT)
+    example = dict(faults()[fault].example)
+    action = next(it for it in generate(0, wanted=[fault]).method if (it.kind, it.with_) == (fault, example))
     outlasting = msgspec.structs.replace(action, at=0.2, when=None, for_=600.0, targets=["storage-a1", "storage-b1"])
     return Scenario(seed=0, safety_s=1.0, method=[outlasting])
 

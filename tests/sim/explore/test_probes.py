@@ -18,8 +18,9 @@ from cluster.gameday.explore import workers
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.feedback import Corpus
 from cluster.gameday.explore.generator import generate
+from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.play import Finding, play
-from cluster.gameday.explore.scenario import HIT, Action, Scenario, Trigger, from_yaml, to_yaml
+from cluster.gameday.explore.scenario import HIT, Action, Scenario, Trigger
 from cluster.gameday.explore.subjects.knobs import KNOBS
 from cluster.node.config import Limits
 from cluster.node.control.state import ControlState, NotActing

@@ -16,11 +16,12 @@ SHORT_LOG = {"tail_step_bytes": 300, "tail_steps": 1, "checkpoint_s": 0.2, "chec
 WRITING = replace(CALM, ops={"put": 1.0}, knobs=SHORT_LOG | {"snapshot_rows": 1})
 CASES = {
     "unreadable-means-damaged": ("false-damage", replace(
-        CALM, scrub_bytes_per_s=1 << 20, method=[Action("disk-error", 0.5, 2, A, {"op": "read"})],
+        CALM, scrub_bytes_per_s=1 << 20, method=[Action("disk-error", 0.5, 2, A, {"fails": "reads"})],
         partitions=2, knobs={"open_trees": 1, "cache_bytes": 300, "flush_after_s": 0.1},
     )),
     "ignore-lower-incarnation": ("quiet", replace(
-        CALM, method=[Action("wall-jump", 0.5, 0, A, {"seconds": -600.0}), Action("disk-loss", 1, 0.1, A)],
+        CALM, method=[Action("clock-skew", 0.5, 0, A, {"stays": True, "by": 600, "direction": "back"}),
+                      Action("power-off", 1, 0.1, A, {"wipe": True})],
     )),
     "wait-for-lost-log": ("archive-lag", replace(
         WRITING, archive=True, small_limits=True, rate=50.0, method=[Action("power-off", 0.1, 9, [ARCHIVE])],
@@ -67,7 +68,7 @@ def test_a_new_replica_of_a_split_child_is_rebuilt_from_members_that_it_learns_o
     """With one entry in a message, it applies the child's first entry before the one that names the members."""
     split = Action("split", 1.2, 1, [], {"of": 0, "again": False, "after_s": 0, "off": ""})
     knobs = {"message_bytes": 1, "window_bytes": 1, "parent_linger_s": 0.1}
-    method = [split, Action("disk-loss", 2.9, 0.05, A)]
+    method = [split, Action("power-off", 2.9, 0.05, A, {"wipe": True})]
     outcome = play(replace(CALM, splits=True, delay_s=0.005, knobs=knobs, method=method))
     assert outcome.finding is None
     assert outcome.seen["probes"]["split-child-without-copy"]

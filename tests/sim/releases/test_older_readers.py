@@ -25,7 +25,7 @@ def test_a_release_reads_all_that_is_said_at_its_format(format: int, monkeypatch
     older = ModuleType("older")
     older.install = lambda node: read_only_up_to(node, format)  # type: ignore[attr-defined]
     method = [Action("power-off", 1.0, 4.0, ["storage-b1"], {"unsynced": "lose"}),
-              Action("disk-loss", 7.0, 0.5, ["storage-c1"])]  # fmt: skip
+              Action("power-off", 7.0, 0.5, ["storage-c1"], {"wipe": True})]  # fmt: skip
     wide = widen(Scenario(seed=12), ["transactions"])
     scenario = Scenario(
         seed=12, storage=4, partitions=2, small_limits=True, method=method, upgrade=True, indexed=True, archive=True,

@@ -5,7 +5,7 @@ import pytest
 from cluster.core.control.moves import REPAIRS_MAX
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.injections import INJECTIONS
+from cluster.gameday.explore.injections import injection_of
 from cluster.gameday.explore.scenario import Action, Scenario
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.groups import GroupServices
@@ -55,5 +55,5 @@ def test_a_table_is_created_while_replicas_are_being_copied(monkeypatch):
         sim.restart("storage-c1", wipe=True)
         sim.run_until(lambda: sim.count("replacement-began") == REPAIRS_MAX, 3)
         active = sim.count("table-active")
-        ExploredFaults(cluster, INJECTIONS).apply(1, Action("make-table", 0, 0, [], {"pick": 0}))
+        ExploredFaults(cluster, injection_of).apply(1, Action("make-table", 0, 0, [], {"pick": 0}))
         sim.run_until(lambda: sim.count("table-active") > active, 1)

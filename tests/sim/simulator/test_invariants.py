@@ -20,10 +20,10 @@ from tests.helpers.plants import seeds_for
 
 STORAGE = ["storage-a1", "storage-b1", "storage-c1"]
 BLINK = Action("power-off", 2.0, 0.2, STORAGE, {"unsynced": "lose"})
-CUT = Action("partition", 2.0, 4.0, [LEADER], {"direction": "both", "from": "storage"})
+CUT = Action("partition", 2.0, 4.0, [LEADER], {"direction": "both", "from": "role=storage"})
 DARK = Action("power-off", 2.0, 4.0, ["storage-b1"], {"unsynced": "lose"})
 THEN_THE_LEADER = Action("power-off", 5.0, 1.5, [LEADER], {"unsynced": "lose"})
-UNHEARD = Action("partition", 2.0, 4.0, [LEADER], {"direction": "outbound", "from": "storage"})
+UNHEARD = Action("partition", 2.0, 4.0, [LEADER], {"direction": "outbound", "from": "role=storage"})
 
 
 def small(*method: Action, **more: Any) -> Scenario:
@@ -50,8 +50,12 @@ CAUGHT = [
     (invariants.DURABLE, "ack-before-quorum", small()),
     (invariants.STATES, "apply-on-two", small()),
     (invariants.AMNESIA, "skip-log", small(BLINK)),
-    (invariants.OVERLAP, "no-joint", small(Action("disk-loss", 1.0, 0.2, ["storage-c1"]))),
-    (invariants.LEASE, "answers-at-once", small(Action("blink", 2.0, 0.1, [LEADER], {"cut_s": 4.0}), lease_s=4.0)),
+    (invariants.OVERLAP, "no-joint", small(Action("power-off", 1.0, 0.2, ["storage-c1"], {"wipe": True}))),
+    (
+        invariants.LEASE,
+        "answers-at-once",
+        small(Action("power-off", 2.0, 0.1, [LEADER], {"others-cut-for": 4.0}), lease_s=4.0),
+    ),
     (invariants.LEASE, "stale-support", small(UNHEARD)),
     (invariants.LOG_ONLY, "log-replica-leads", small(DARK, THEN_THE_LEADER, storage=6)),
     (invariants.ASKED, "ask-nobody", small(THEN_THE_LEADER)),

@@ -19,7 +19,7 @@ def splits(count: int, *, again: bool = False) -> list[Action]:
 
 PLAIN = Scenario(seed=1, splits=True, safety_s=3.0, rate=30, keys=4, ops={"update": 0.3, "get": 0.7}, method=splits(1))
 # Storage nodes that never reached MemDS cannot send to indexes: all changes wait in the outbox.
-NO_MAP = Action("partition", 0.0, 4.0, ["memds-a"], {"direction": "both", "from": "storage"})
+NO_MAP = Action("partition", 0.0, 4.0, ["memds-a"], {"direction": "both", "from": "role=storage"})
 SCENARIOS = {
     "drop-border": PLAIN,
     "early-child": PLAIN,

@@ -42,9 +42,8 @@ def draw(rng: Random, safety_s: float, admins: list[str]) -> list[Action]:
     options = {"how": rng.choice(["time", "time", "latest", "backup"]), "back": round(rng.random() ** 2, 3)}
     later = round(min(safety_s, at + 0.6 * rng.random() ** 2), 3)
     victim = [rng.choice([LEADER, rng.choice(admins)])]
-    off = Action(
-        "power-off", later, round(rng.uniform(0.1, 3), 3), victim, {"unsynced": "lose", "of": rng.randrange(12)}
-    )
+    off = Action("power-off", later, round(rng.uniform(0.1, 3), 3), victim, {"unsynced": "lose"})
+    off = off.of_group(rng.randrange(12))
     return [Action("restore", at, 0.0, [], options), *([off] if rng.random() < 0.6 else [])]
 
 

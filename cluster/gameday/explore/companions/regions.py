@@ -128,6 +128,6 @@ class SecondRegion:
         if not sim.run(self._made, 20 * LIMIT_S):
             return [CheckResult(name=regions.NAME, result="failed", why="the replica never became ACTIVE")]
         read = sim.run(read_regions(self._calls, TABLE), 5 * LIMIT_S)
-        agree = all(action.action != "wall-jump" for action in self._scenario.method)
+        agree = all(action.action != "clock-skew" for action in self._scenario.method)
         result = regions.check(History(sorted(self._history, key=lambda op: op.invoked_ns)), read, clocks_agree=agree)
         return [result] if result.looked_at or result.findings else []

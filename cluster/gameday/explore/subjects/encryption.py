@@ -27,7 +27,7 @@ def draw(rng: Random) -> Action:
     if kind == 0:
         return Action("power-off", 0, length, [IDENTITY], {"unsynced": "lose"})
     if kind == 1:
-        return Action("partition", 0, length, [IDENTITY], {"direction": "both", "from": "storage"})
+        return Action("partition", 0, length, [IDENTITY], {"direction": "both", "from": "role=storage"})
     return Action("disable-key", 0, length)
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import asyncio
 from random import Random
 from statistics import median
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -27,8 +27,10 @@ SLACK_S: Final = 0.01
 def draw(scenario: Scenario, rng: Random) -> list[Action]:
     """Generate a fault on a node that is not on the path of a read, and mostly a change of the catalog."""
     node = rng.choice([name for name, role, _, _ in scenario.nodes() if role not in ("storage", "identity")])
-    kind = rng.choice(["links", "pause", "power-off", "partition"])
-    options = {"delay_s": round(rng.uniform(0.05, 1), 3)} if kind == "links" else {}
+    kind = rng.choice(["latency", "pause", "power-off", "partition"])
+    options: dict[str, Any] = {}
+    if kind == "latency":
+        options = {"both-ways": True, "delay": round(rng.uniform(0.05, 1), 3), "jitter": 0.0005}
     change = [Action("make-table", round(rng.uniform(0, 0.3), 3), 0.0, [], {"pick": 0})] if rng.random() < 0.8 else []
     return [Action(kind, 0.0, DURING_S, [node], options), *change]
 

@@ -1,0 +1,148 @@
+"""The result of a search, on a user's system or in the simulator: what it has covered, and what it has found. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import msgspec
+
+from blackstart.claims import Claim, Stop, Word, as_id, decide
+from blackstart.nodes import NodeRef
+from reports.phrases import counted, listed, span
+
+
+class Coverage(msgspec.Struct, kw_only=True):
+    """Of the plays that passed or failed. A fault counts only if its effect was confirmed."""
+
+    schedules: int = 0
+    faults: dict[str, dict[str, int]] = {}
+    """By kind, and then by what was struck: ``leader of etcd``."""
+    left_out: int = 0
+    """Faults that had no room in the blast radius, no target, or whose moment did not come."""
+    moments: dict[str, int] = {}
+    elections: int = 0
+    operations: int = 0
+
+    def count_fault(self, kind: str, what: str, moment: str | None) -> None:
+        _add(self.faults.setdefault(kind, {}), {what: 1})
+        if moment is not None:
+            _add(self.moments, {moment: 1})
+
+    def add(self, other: Coverage) -> None:
+        self.schedules += other.schedules
+        self.left_out += other.left_out
+        self.elections += other.elections
+        self.operations += other.operations
+        _add(self.moments, other.moments)
+        for kind, counts in other.faults.items():
+            _add(self.faults.setdefault(kind, {}), counts)
+
+    @property
+    def fault_count(self) -> int:
+        return sum(sum(counts.values()) for counts in self.faults.values())
+
+
+def _add(counts: dict[str, int], more: Mapping[str, int]) -> None:
+    for name, count in more.items():
+        counts[name] = counts.get(name, 0) + count
+
+
+def struck(targets: Sequence[NodeRef], nodes: Sequence[NodeRef]) -> str:
+    """Some of a system's nodes in a few words: ``majority of etcd``."""
+    roles = [node.role for node in targets]
+    if len(roles) == 1:
+        return roles[0]
+    if len(roles) == len(nodes):
+        return "all nodes"
+    if len(set(roles)) > 1:
+        return "several roles"
+    is_majority = 2 * len(roles) > sum(node.role == roles[0] for node in nodes)
+    return f"{'majority' if is_majority else 'several'} of {roles[0]}"
+
+
+class Inconclusive(msgspec.Struct, kw_only=True):
+    """A play that has neither passed nor shown a violation."""
+
+    run: str
+    why: str
+
+
+class Violation(msgspec.Struct, kw_only=True):
+    kind: str
+    """The id of the refuted claim, such as ``durability``."""
+    seed: int
+    why: str
+    first_run: str = ""
+    first_faults: int = 0
+    playbook: str = ""
+    """The smallest so far."""
+    faults: list[str] = []
+    run: str = ""
+    """A play in which that playbook has failed."""
+    played: int = 0
+    failed: int = 0
+    """Of the plays after the shrinking."""
+    is_finished: bool = False
+
+    def lines(self, command: str, why_not_shrunk: str = "") -> Iterator[str]:
+        """What people read about it. ``command`` plays it again."""
+        if why_not_shrunk:
+            yield f"not shrunk: {why_not_shrunk}. The schedule:"
+        else:
+            yield f"shrunk from {self.first_faults} to {counted(len(self.faults), 'fault')}:"
+        yield from (f"  {fault}" for fault in self.faults)
+        if self.played:
+            yield f"it fails in {self.failed} of {counted(self.played, 'play')}"
+        yield f"play it again: {command}"
+        yield f"report: {self.run}/report.html"
+
+
+class Result(msgspec.Struct, kw_only=True):
+    verdict: Word = "interrupted"
+    why: str = ""
+    seconds: float = 0.0
+    coverage: Coverage = msgspec.field(default_factory=Coverage)
+    inconclusive: list[Inconclusive] = []
+    violation: Violation | None = None
+    claims: list[Claim] = []
+
+    def conclude(self, survives: Sequence[str], stop: Stop | None) -> None:
+        """Decide the verdict. Of the faults in ``survives``, it names those that no schedule has played."""
+        setting = f"in {counted(self.coverage.schedules, 'random schedule')}"
+        decision = decide(self._claims(survives), "The system", setting, stop=stop)
+        self.verdict, self.why, self.claims = decision.word, decision.sentence, decision.claims
+
+    def _claims(self, survives: Sequence[str]) -> Iterator[Claim]:
+        coverage = self.coverage
+        if self.violation is not None:
+            yield Claim(self.violation.kind, "refuted", self.violation.why, evidence=1)
+            return
+        if self.inconclusive:
+            why = f"{counted(len(self.inconclusive), 'play')} proved nothing: {self.inconclusive[0].why}"
+            yield Claim("plays", "untested", why)
+        if coverage.schedules:
+            met = listed([counted(coverage.fault_count, "fault"), counted(coverage.operations, "operation")])
+            yield Claim("promises", "held", f"it kept its promises through {met}", coverage.fault_count)
+        for kind in dict.fromkeys(survives):
+            if kind not in coverage.faults:
+                yield Claim(as_id(f"fault:{kind}"), "untested", "no schedule has played it", excluded=True)
+
+    def lines(self) -> Iterator[str]:
+        """The verdict's sentence, and what was covered."""
+        coverage = self.coverage
+        yield self.why
+        seen = f"{counted(coverage.operations, 'operation')} judged, {counted(coverage.elections, 'election')} seen"
+        yield f"{counted(coverage.schedules, 'schedule')} in {span(self.seconds)}, {seen}"
+        for kind, counts in sorted(coverage.faults.items()):
+            yield f"{kind}: {_tally(counts)}"
+        if coverage.moments:
+            yield f"at telling moments: {_tally(coverage.moments)}"
+        if coverage.left_out:
+            yield f"{counted(coverage.left_out, 'fault')} left out, for want of room, a target or a moment"
+        for play in self.inconclusive:
+            yield f"proved nothing: {play.run}: {play.why}"
+
+
+def _tally(counts: Mapping[str, int]) -> str:
+    commonest_first = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
+    return ", ".join(f"{name} {count:,}" for name, count in commonest_first)

@@ -195,13 +195,15 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         return _restart_all(layout)
     # A link is that to every replica; other faults strike one, so that the rest can show that they take over.
     mode = "all" if experiment.caller else "one"
+    disk = experiment.disk(layout)
+    if disk is not None and disk.databases and not disk.sharers and layout.services[experiment.service].replicas > 1:
+        mode = "count(1)"  # the first, whose files are checked afterwards
     target: Document = {"select": f"role={role_of(experiment.service)}", "mode": mode}
     action = _action(experiment.fault, experiment.fault, "victim")
     if experiment.caller:
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
     targets, method = {"victim": target}, [action]
-    disk = experiment.disk(layout)
     if disk is not None and disk.sharers and experiment.fault == "power-off":
         # They are on one machine, or they could not share a volume.
         users = dict.fromkeys((experiment.service, *disk.sharers))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -68,12 +68,16 @@ class Copy:
             volumes[name] = {}
             if name in devices:
                 volumes[name]["driver_opts"] = {"type": "ext4", "device": devices[name]}
-        mark = {"type": "bind", "source": boot_mark(self.id), "target": "/dev/.blackstart", "read_only": True}
         services = {}
         for name, mounts in storage.mounts.items():
             services[name] = self._service(name)
-            services[name]["volumes"] = [self._strict(mount) for mount in (*mounts, mark)]
+            services[name]["volumes"] = self.volumes_of(mounts)
         return {"services": services, "networks": self._networks(), "volumes": volumes, **self._files()}
+
+    def volumes_of(self, mounts: Sequence[Mount]) -> list[Mount]:
+        """The ``volumes`` of a service with these mounts."""
+        mark = {"type": "bind", "source": boot_mark(self.id), "target": "/dev/.blackstart", "read_only": True}
+        return [self._strict(mount) for mount in (*mounts, mark)]
 
     def _networks(self) -> dict[str, Any]:
         used_names: set[str] = set()

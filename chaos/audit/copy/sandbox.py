@@ -245,9 +245,24 @@ class Sandbox:
             document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
         for name in self.servers if self._copy.allowed else ():
             document["services"][name] = paging.confined(document["services"][name])
-        if why := self._compose(document, "up", "--detach", "--no-build", "--no-deps", *services, timeout_s=START_S):
-            raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
+        for name in services:
+            self._create_replicas(document, name)
+        self._up(document, services, "--detach")
         self._check_boot_mark()
+
+    def _create_replicas(self, document: dict[str, Any], name: str) -> None:
+        """Compose gives all replicas the same volumes, so those with disks of their own are created one by one."""
+        by_replica = self.storage.mounts_by_replica(name)
+        if not by_replica or name in self.containers():
+            return
+        for count, mounts in enumerate(by_replica, 1):
+            document["services"][name]["volumes"] = self._copy.volumes_of(mounts)
+            self._up(document, [name], "--no-start", f"--scale={name}={count}")
+
+    def _up(self, document: Mapping[str, Any], services: Sequence[str], *flags: str) -> None:
+        words = ["up", "--no-build", "--no-deps", "--no-recreate", *flags, *services]
+        if why := self._compose(document, *words, timeout_s=START_S):
+            raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
 
     def down(self, waves: Sequence[Sequence[str]]) -> None:
         """Stop services wave by wave, and remove all that ``compose down`` and ``up`` would not bring back."""
@@ -324,7 +339,7 @@ class Sandbox:
 
     def sync(self) -> None:
         """Write the volumes to disk. A power cut would else hit files that in production are months old."""
-        for service, (container, *_) in self.containers().items():
+        for service, container in each_container(self.containers()):
             if not container["State"]["Pid"]:
                 continue
             for path in set(self.storage.disks_of(service)).intersection(mount_points(container)):

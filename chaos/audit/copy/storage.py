@@ -31,6 +31,8 @@ class Storage:
         """The volumes that have a disk, each with the directory that it starts as a copy of, if any."""
         self.anonymous_disks: list[str] = []
         """Those that stand for a volume without a name, which a new container does not get back."""
+        self._replica_disks: dict[str, list[str]] = {}
+        """For each of these whose service has replicas, the disk of each replica; the first is itself."""
         self.copies: dict[str, Path] = {}
         self._project = project
         self._directory = directory
@@ -57,10 +59,22 @@ class Storage:
     def sharers(self, service: str, path: str) -> list[Use]:
         """The other containers' mounts of the disk that a service has at a path, those of its replicas too."""
         has_replicas = replicas(self._project.services[service]) > 1
-        for uses in self._uses.values():
-            if any(use.service == service and use.path == path for use in uses):
+        for volume, uses in self._uses.items():
+            if volume not in self._replica_disks and any((use.service, use.path) == (service, path) for use in uses):
                 return [use for use in uses if use.service != service or has_replicas]
         return []
+
+    def mounts_by_replica(self, service: str) -> list[list[Mount]]:
+        """The mounts of each replica, if each has a disk of its own; else nothing."""
+        mounts = self.mounts[service]
+        if not any(mount.get("source") in self._replica_disks for mount in mounts):
+            return []
+        count = replicas(self._project.services[service])
+        return [[self._of_replica(mount, number) for mount in mounts] for number in range(count)]
+
+    def _of_replica(self, mount: Mount, number: int) -> Mount:
+        disks = self._replica_disks.get(mount.get("source", ""))
+        return mount if disks is None else mount | {"source": disks[number]}
 
     def _inner_mounts(self, mounts: Sequence[Mount]) -> list[Mount]:
         """The mounts that a service needs to see, within its directories, what is also mounted by itself.
@@ -99,12 +113,12 @@ class Storage:
         source = mount["source"]
         if mount["type"] == "tmpfs":
             return kept
-        if self._gets_disk(service, mount):
+        if self._gets_disk(mount):
             return kept | self._on_disk(service, number, mount)
         if mount["type"] == "bind":
             return kept | {"source": self._place_of(source).replace("$", "$$")}
         if not source:
-            return kept  # an anonymous volume, of which each replica gets a new one
+            return kept  # an anonymous volume that is read-only
         self.volumes.append(f"shared-{source}")
         return kept | {"type": "volume", "source": f"shared-{source}"}
 
@@ -115,6 +129,7 @@ class Storage:
             volume = self._disk_of_source.setdefault((mount["type"], mount["source"]), volume)
         else:
             self.anonymous_disks.append(volume)
+            self._add_replica_disks(service, volume)
         self.volumes.append(volume)
         self._uses.setdefault(volume, []).append(Use(service, mount["target"], not mount.get("read_only")))
         if mount["type"] != "bind":
@@ -124,10 +139,19 @@ class Storage:
         # A bind mount hides the image's files there, which Docker would copy into an empty volume.
         return {"type": "volume", "source": volume, "volume": {"nocopy": True}}
 
-    def _gets_disk(self, name: str, mount: Mount) -> bool:
+    def _add_replica_disks(self, service: str, first: str) -> None:
+        """Each replica gets an anonymous volume of its own."""
+        others = [f"{first}.{number}" for number in range(1, replicas(self._project.services[service]))]
+        if others:
+            self._replica_disks[first] = [first, *others]
+        self.volumes += others
+        self.anonymous_disks += others
+        self.disks |= dict.fromkeys(others, "")
+
+    def _gets_disk(self, mount: Mount) -> bool:
         """Whether a mount's power can be cut. The answer is the same for all mounts of one source."""
         if not mount["source"]:
-            return not mount.get("read_only") and replicas(self._project.services[name]) == 1
+            return not mount.get("read_only")
         if _is_bind(mount) and os.path.isfile(mount["source"]):
             return False
         return any(_same_source(mount, other) and not other.get("read_only") for _, other in self._written)

@@ -84,6 +84,8 @@ class StoreDiscovery:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
         destinations = [mount["Destination"] for mount in self._container["Mounts"]]
         running = self._sandbox.running()
+        if len(running.get(self._service, ())) > 1:
+            return ""  # a client would read from one replica what it has written to another
         disks = []
         for disk in set(self._sandbox.storage.disks_of(self._service)).intersection(mount_points(self._container)):
             is_shared = any(use.service in running for use in self._sandbox.storage.sharers(self._service, disk))

@@ -76,6 +76,16 @@ def test_a_volume_loses_power_however_it_is_mounted(project, volumes, database, 
     assert not list((project.folder / "site").rglob("*.db"))
 
 
+def test_the_anonymous_volume_of_a_replica_loses_power_and_fills_up(project):
+    web = notes("/data", DATABASE="/data/notes.db") | {"scale": 2}
+    _, _, result = audit(project, "--only=power-off:web,disk-full:web", web=web)
+    events = [path.read_text() for path in project.folder.rglob("events.jsonl")]
+    for fault in ("power-off", "disk-full"):
+        (lines,) = [text for text in events if f'"fault_kind":"{fault}"' in text]
+        assert '"state":"confirmed"' in lines
+    assert "cannot lose power" not in str(result)
+
+
 def test_a_journey_judges_a_volume_with_a_new_file_for_each_write(project):
     web = notes("data:/data", DIRECTORY="/data")
     code, found, result = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes", web=web)

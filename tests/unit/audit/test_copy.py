@@ -140,10 +140,18 @@ def test_a_shared_volume_gets_one_disk(project):
         proxy: {image: x, volumes: ["data:/srv:ro"]}
         worker: {image: x, scale: 2, volumes: ["jobs:/jobs", "/own"]}"""
     storage = documents(project(text))[2]
-    assert [storage.disks_of(name) for name in ("web", "proxy", "worker")] == [["/data", "/scratch"], [], ["/jobs"]]
+    assert [storage.disks_of(name) for name in ("web", "proxy", "worker")] == [
+        ["/data", "/scratch"],
+        [],
+        ["/jobs", "/own"],
+    ]
+    assert storage.sharers("worker", "/own") == []
     assert storage.sharers("worker", "/jobs") == [("worker", "/jobs", True)]
     assert storage.sharers("web", "/data") == [("proxy", "/srv", False)]
-    assert [storage.mounts["web"][1]["source"]] == storage.anonymous_disks
+    replicas = [[mount["source"] for mount in mounts] for mounts in storage.mounts_by_replica("worker")]
+    assert replicas == [["disk-worker-0", "disk-worker-1"], ["disk-worker-0", "disk-worker-1.1"]]
+    assert storage.anonymous_disks == ["disk-web-1", "disk-worker-1", "disk-worker-1.1"]
+    assert storage.mounts_by_replica("web") == []
 
 
 def test_names_drivers_and_addresses_are_replaced(project):

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from blackstart._shared.credentials import credentials_in
 from blackstart.capabilities import Clients, Kill, Power, Program
 from blackstart.change import Change, Lease, Step, step
 from blackstart.errors import FaultRefused, Unobservable
@@ -206,6 +207,15 @@ class Pods(Clients):
 
     def timed_output(self, node: str, since_wall_s: float) -> bytes:
         return self._log(node, since_wall_s, {"timestamps": "true"})
+
+    def credentials(self, node: str) -> Iterable[str]:
+        """Only those in the pod's own spec: Blackstart has no right to read Secrets."""
+        pod = self.pod(node)
+        for container in pod.spec["containers"] if pod else ():
+            variables = {variable["name"]: variable.get("value", "") for variable in container.get("env", ())}
+            yield from credentials_in(
+                variables, [" ".join([*container.get("command", ()), *container.get("args", ())])]
+            )
 
     def _log(self, node: str, since_wall_s: float, options: Json) -> bytes:
         query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1, **options}

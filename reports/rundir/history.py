@@ -366,6 +366,37 @@ def read_history(path: str | os.PathLike[str]) -> tuple[list[Operation], list[Pr
     return operations, problems
 
 
+class Acknowledgements:
+    """Follows the files in a directory while clients write them, and counts the changes that have succeeded."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._positions: dict[Path, int] = {}
+        self._open: set[tuple[Path, int]] = set()
+        self._count = 0
+
+    def count(self) -> int:
+        for file in self._directory.glob("*.log"):
+            for record in self._new_records(file):
+                if isinstance(record, _Invoke) and record.op in CHANGES:
+                    self._open.add((file, record.id))
+                elif isinstance(record, _Complete) and (file, record.id) in self._open:
+                    self._open.remove((file, record.id))
+                    self._count += record.outcome == "ok"
+        return self._count
+
+    def _new_records(self, file: Path) -> Iterator[_Record]:
+        start = self._positions.get(file, len(MAGIC))
+        with file.open("rb") as opened:
+            opened.seek(start)
+            data = opened.read()
+        whole = 0
+        while whole + 8 <= len(data) and _whole_frame_at(data, whole):
+            whole += 8 + FRAME_HEADER.unpack_from(data, whole)[0]
+        self._positions[file] = start + whole
+        return read_records(MAGIC + data[:whole], file.name, [])  # damage is reported when the run is judged
+
+
 def file_sizes(directory: Path) -> dict[str, int]:
     """The size of each history file by name. A run records them at its end: a missing end record proves nothing,
     because clients may be killed."""

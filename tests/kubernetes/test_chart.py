@@ -42,7 +42,7 @@ from blackstart import Client
 
 class Notes(Client):
     def open(self, node):
-        self.url = f"http://{node.address}/"
+        self.url = f"http://{node.address}:8000/"
 
     def read(self, key):
         try:
@@ -129,7 +129,7 @@ def test_a_url_a_journey_a_client_and_a_plug_in(namespace):
     writers = {
         "notes": {"journey": "/etc/blackstart/notes.yaml", "host": "http://notes:8000"},
         "cache": {"client": "redis", "host": "cache", "settings": {"port": 8000}},
-        "own": {"client": "/etc/blackstart/own.py:Notes", "host": "notes:8000"},
+        "own": {"client": "/etc/blackstart/own.py:Notes", "host": "notes"},
     }
     endpoints = [{"name": "page", "http": "http://notes:8000/health"}]
     endpoints += [{"name": name, "recheck": ["10s", "1h"], **writer} for name, writer in writers.items()]

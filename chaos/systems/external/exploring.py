@@ -22,6 +22,9 @@ class Exploring(Strict):
     budget: Budget | None = Field(
         default=None, description="the blast radius; by default none on a private copy, and else a playbook's"
     )
+    availability: float = Field(
+        default=0.9, gt=0, le=1, description="the share of operations that must succeed before and after the faults"
+    )
     load: LoadSpec | None = Field(default=None, description="as in a playbook; by default, what suits load.timeout")
     reset: list[str] | None = Field(
         default=None, min_length=1, description="for --reset: a command that wipes the system and starts it again"

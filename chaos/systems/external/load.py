@@ -50,7 +50,7 @@ from reports.checkers.promises.elements import form_of
 from reports.checkers.promises.losses import losses_of
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
-from reports.rundir.history import CHANGES, SWEEP, read_history
+from reports.rundir.history import SWEEP, Acknowledgements, read_history
 from reports.rundir.records import Promises
 from reports.rundir.tail import Tail
 
@@ -141,6 +141,7 @@ class CustomLoad:
             self._stage_code()
         self._directory = records.run.load.resolve()
         self._history = records.run.history
+        self._acknowledgements = Acknowledgements(self._history)
         self._names = [node.name for node in select(own.select, prepared.plan.nodes)] if own else []
         spec = prepared.playbook.load
         self._orders = Orders(
@@ -260,10 +261,8 @@ class CustomLoad:
     def recent(self, seconds: float) -> list[Line]:
         return within(dict(self._lines), boot_s(), seconds)
 
-    def has_acknowledged_since(self, boot_ns: int) -> bool:
-        """Whether a write was acknowledged after a time on the boot clock."""
-        operations, _ = read_history(self._history)
-        return any(it.op in CHANGES and it.outcome == "ok" and it.answered_ns > boot_ns for it in reversed(operations))
+    def acknowledged_writes(self) -> int:
+        return self._acknowledgements.count()
 
     def died(self) -> str | None:
         ended = [zone for zone, driver in self._drivers.items() if driver.poll() is not None]

@@ -11,7 +11,6 @@ from chaos.playbook.moments import Moment
 from chaos.systems.external.file import TargetFile
 from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.load import CustomLoad
-from reports.rundir.clock import boot_ns
 
 
 def why_unobservable(moment: Moment, targets: TargetFile) -> str:
@@ -46,8 +45,8 @@ class Moments:
         return watchers[str(moment.event)]()
 
     def _acknowledgement(self) -> Callable[[], bool]:
-        since_ns = boot_ns()
-        return lambda: self._load.has_acknowledged_since(since_ns)
+        before = self._load.acknowledged_writes()
+        return lambda: self._load.acknowledged_writes() > before
 
     def _election(self) -> Callable[[], bool]:
         def leaders() -> list[str | None]:

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from chaos.machines.docker import engine
+from tests.e2e.audit.test_private import leftovers
 from tests.e2e.systems.test_etcd import FILES
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs
@@ -85,3 +87,14 @@ def test_a_search_stops_at_ctrl_c_and_goes_on(project):
     code, record = blackstart.call(*SEARCH[:3], *resume, timeout_s=300)
     assert (code, record["seed"], record["coverage"]["schedules"]) == (0, 1, 1), blackstart.said()
     assert record["coverage"]["operations"] > 500
+
+
+def test_nothing_is_left_of_a_search_that_is_killed_during_a_fault(project):
+    blackstart = set_up(project, "etcd")
+    change(project.folder / "targets.yaml", "[crash, pause, partition, power-off]", "[power-off]")
+    process = blackstart.start(*SEARCH)
+    wait_until(lambda: any('"injected"' in path.read_text() for path in project.folder.rglob("events.jsonl")), 120)
+    process.kill()
+    with engine.connect() as api:
+        assert leftovers(project, api)
+        wait_until(lambda: not leftovers(project, api), 90, lambda: leftovers(project, api))

@@ -13,6 +13,7 @@ from unittest.mock import patch
 
 from canaries.alarms import BurnRate, Composite, RefusalRule, Rule
 from canaries.availability import Window
+from canaries.config import Endpoint
 from canaries.overview import Overview
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.objective import Objective
@@ -49,7 +50,6 @@ METHODS = ("RatioTimeslices", "Timeslices", "Occurrences")
 def registered() -> set[str]:
     """Kinds of rules and of sources, budgeting methods, and the fields of a playbook that expect alarms."""
     rules = [kind for kind in (Rule, *Rule.__subclasses__()) if kind.__module__.startswith("canaries.")]
-    rules.remove(ConditionRule)  # it reads no window; tests/unit/watching/test_rechecks.py withholds its answers
     sources = SecondSource.model_fields.keys() - {"name", "query", "authorization_file"}
     expected = AlarmPromise.model_fields.keys() - {"name"}
     expected |= {name for name, field in Expect.model_fields.items() if field.annotation == list[AlarmName]}
@@ -77,6 +77,16 @@ def _rule(kind: type[Rule], situation: str, directory: Path) -> str:
         else:
             rig.play(10 if situation == "truncated" else 0, 200)
             rig.play(20, None)
+        return _word(rig)
+
+
+def _condition(_: object, situation: str, directory: Path) -> str:
+    """Only a canary's word switches it. One that has nothing to say of its data must raise another alarm."""
+    writing = Endpoint("a", "http://u", steps=(("write", "PUT /"), ("read", "GET /")))
+    with canary_rig(directory, endpoints=[writing]) as rig:
+        assert any(isinstance(alarm.rule, ConditionRule) for alarm in rig.watch.board.conditions.alarms)
+        rig.play(10 if situation == "truncated" else 0, 200)
+        rig.play(40, 0 if situation == "unanswered" else None)
         return _word(rig)
 
 
@@ -143,6 +153,7 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
         )
         for kind in RULES
     },
+    "alarm rule ConditionRule": _cases(_condition, None, "empty truncated unanswered"),
     **{f"source {name}": _cases(_source, name, "empty truncated unanswered crash") for name in SOURCES},
     **{f"error budget {method}": _cases(_budget, method, "empty late truncated") for method in METHODS},
     **{

@@ -95,6 +95,18 @@ def test_leases_are_renewed(machine, journal):
     assert journal.entries()[0].expires_boot_s > before.expires_boot_s
 
 
+def test_a_cut_is_renewed_at_once_for_a_node_that_returns(machine):
+    machine.external, nemesis = True, Nemesis(machine)
+    cuts = {pair: Mock() for pair in (("a", "b"), ("b", "c"))}
+    for pair, cut in cuts.items():
+        cut.spec, cut.renew = replace(SPEC, pairs=frozenset([pair])), Mock(side_effect=OSError("its host is away"))
+    outage = nemesis.prepare("restart", "f0", SPEC)
+    outage.inject()
+    nemesis.active.update(cuts)
+    outage.heal()
+    assert [cut.renew.call_count for cut in cuts.values()] == [1, 0]
+
+
 def test_a_renewal_that_hangs_does_not_delay_those_of_other_faults(machine):
     nemesis, answered, renewed = Nemesis(machine, 0.03), threading.Event(), threading.Semaphore(0)
     machine.renew = lambda lease, _: answered.wait() if lease.id == "a" else renewed.release()

@@ -21,6 +21,7 @@ from chaos.systems.external.health import TargetHealth
 from chaos.systems.external.moments import Moments
 from cluster.gameday.simulated.clock import VirtualTime
 from cluster.sim.simulation import Simulation
+from reports.rundir.history import Acknowledgements, HistoryWriter
 from tests.helpers.platform.machines import PaperMachine, inject
 from tests.helpers.platform.smallest_system import Switches
 
@@ -172,3 +173,16 @@ def test_a_successor_counts_as_the_leader_and_a_leader_that_returns_does_not(wat
     machine.start("a")
     poll()
     assert health.leaders() == ["b"]
+
+
+def test_acknowledged_writes_are_counted_while_the_history_grows(tmp_path):
+    follower = Acknowledgements(tmp_path)
+    assert follower.count() == 0
+    with HistoryWriter(tmp_path / "whole", "a") as writer:
+        for op, outcome in (("put", "ok"), ("get", "ok"), ("put", "unknown"), ("put", "fail"), ("delete", "ok")):
+            writer.complete(writer.invoke(op, "t", "k"), outcome)
+    data, counts = (tmp_path / "whole").read_bytes(), []
+    for size in range(len(data) + 1):
+        (tmp_path / "a.log").write_bytes(data[:size])
+        counts.append(follower.count())
+    assert (counts == sorted(counts), set(counts)) == (True, {0, 1, 2})

@@ -128,16 +128,16 @@ class Api:
 
     def websocket(self, path: str, **query: Any) -> Any:
         """Open a stream. The official client would leave out all headers but the token, and so not impersonate."""
+        import python_socks
         import websocket
         from kubernetes.stream import ws_client
 
         headers = [f"{name}: {value}" for name, value in self._identity()]
         options = {"header": [*headers, "Sec-WebSocket-Protocol: v4.channel.k8s.io"], "redirect_limit": 0}
         url = ws_client.get_websocket_url(self._url(path, query))
-        options = ws_client.websocket_proxycare(options, self._configuration, url, None)
         try:
-            return websocket.create_connection(url, TIMEOUT_S, sslopt=self._login.websocket_tls(), **options)
-        except (OSError, websocket.WebSocketException) as error:
+            return websocket.create_connection(url, TIMEOUT_S, **options, **self._login.websocket_options())
+        except (OSError, websocket.WebSocketException, CredentialsError, python_socks.ProxyError) as error:
             raise ApiError(_message(getattr(error, "resp_body", None) or str(error).encode())) from None
 
 

@@ -1,12 +1,14 @@
 """Converts a Chaos Mesh manifest to a playbook and its target file. Pure.
 
-Each field is taken out of the manifest as it is converted. Whatever is left has no equivalent, and is refused.
+Each field is taken out of the manifest as it is converted. Whatever is left has no equivalent, and is refused. A
+field that changes only a fault's statistics is left out with a note.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import msgspec
@@ -16,7 +18,13 @@ from chaos.kubernetes.api import Json
 
 MODES = {"one": "one", "all": "all", "fixed": "count({})", "fixed-percent": "percent({})"}
 DIRECTIONS = {"to": "outbound", "from": "inbound", "both": "both"}
-NETEM = {"delay": "latency", "loss": "packet-loss", "duplicate": "packet-duplication", "bandwidth": "bandwidth"}
+NETEM = {
+    "delay": "latency",
+    "loss": "packet-loss",
+    "corrupt": "packet-loss",
+    "duplicate": "packet-duplication",
+    "bandwidth": "bandwidth",
+}
 REPLACEMENT_S = 10.0
 BITS = {"bit": 1, "bps": 8}
 """As in ``tc``, bps means bytes a second."""
@@ -26,7 +34,7 @@ Number = str | int | float
 
 
 class Unconvertible(ValueError):
-    """The message begins with the field."""
+    """Each argument is a problem, and begins with its field."""
 
 
 class Fields:
@@ -64,21 +72,44 @@ class Fields:
         self._parts.append(Fields(self.take(name, Json), f"{self._path}{name}."))
         return self._parts[-1]
 
+    def leave_out(self, *names: str) -> str:
+        """Take fields that are not converted. Returns those that are in use with their values, for a note."""
+        taken = {name: self.values.pop(name, None) for name in names}
+        return " and ".join(f"{name} {value}" for name, value in taken.items() if _is_in_use(value))
+
+    @contextmanager
+    def attempt(self, problems: list[str]) -> Iterator[None]:
+        """Add a block's refusal to ``problems``. What it has not got to is then no problem of its own."""
+        parts = len(self._parts)
+        try:
+            yield
+        except Unconvertible as error:
+            problems += error.args
+            del self._parts[parts:]
+
     def refusal(self, name: str, why: str) -> Unconvertible:
         return Unconvertible(f"{self._path}{name}: {why}")
 
     def unread(self) -> Iterator[str]:
         for name, value in self.values.items():
-            if value and value != "0":  # Chaos Mesh's dashboard writes out the fields that are not used
+            if _is_in_use(value):
                 yield f"{self._path}{name}"
         for part in self._parts:
             yield from part.unread()
 
 
-class Conversion:
-    """Raises :class:`Unconvertible`. ``notes`` say where the result only resembles the original."""
+def _is_in_use(value: object) -> bool:
+    """Chaos Mesh's dashboard writes out the fields that are not."""
+    return bool(value) and value != "0"
 
-    def __init__(self, manifest: Json) -> None:
+
+class Conversion:
+    """Raises :class:`Unconvertible`. ``notes`` say where the result only resembles the original.
+
+    ``namespace`` is for a manifest that names none.
+    """
+
+    def __init__(self, manifest: Json, namespace: str = "") -> None:
         converters = {
             "PodChaos": self._pod,
             "NetworkChaos": self._network,
@@ -90,22 +121,28 @@ class Conversion:
         metadata = top.part("metadata")
         spec = top.part("spec")
         self.name: str = metadata.take("name", str)
-        self._home: str = metadata.take("namespace", str, "")
+        self._home: str = metadata.take("namespace", str, namespace)
         if not re.fullmatch(r"[a-z0-9][a-z0-9.-]{0,99}", self.name):
             raise metadata.refusal("name", "it cannot name a file")
         self.namespace = ""
         self.nodes: Json = {}
         self.notes: list[str] = []
         self._targets: Json = {}
+        self._problems: list[str] = []
 
-        self._select(spec, "selected")
-        self._select_container(spec)
-        actions = list(converters[kind](spec))
-        # A kill has no duration in Chaos Mesh, so its action brings its own.
-        own_length_s = actions[0].get("for") if actions else 0.0
-        length_s = spec.seconds("duration", own_length_s)
-        if unread := ", ".join(spec.unread()):
-            raise Unconvertible(f"{unread}: no equivalent")
+        with spec.attempt(self._problems):
+            self._select(spec, "selected")
+        with spec.attempt(self._problems):
+            self._select_container(spec)
+        if remote := spec.leave_out("remoteCluster"):
+            self.notes.append(f"it plays in the context of the target file, not in the {remote}")
+        with spec.attempt(self._problems):
+            actions = list(converters[kind](spec))
+            # A kill has no duration in Chaos Mesh, so its action brings its own.
+            length_s = spec.seconds("duration", actions[0].get("for") if actions else 0.0)
+            self._problems += [f"{field}: no equivalent" for field in spec.unread()]
+        if self._problems:
+            raise Unconvertible(*self._problems)
         self.playbook = self._playbook(f"{kind} {self.name}", actions, length_s)
 
     def _playbook(self, title: str, actions: list[Json], length_s: float) -> Json:
@@ -126,8 +163,14 @@ class Conversion:
 
     def _select(self, fields: Fields, name: str) -> None:
         """Convert a selector and its mode to the target set ``name``."""
+        # The rest of the manifest is read even if this is refused.
+        self._targets[name] = {"select": f"role={name}", "mode": "all"}
+        with fields.attempt(self._problems):
+            mode = MODES[fields.choice("mode", MODES)]
+            self._targets[name]["mode"] = mode.format(fields.take("value", int)) if "{}" in mode else mode
         selector = fields.part("selector")
-        self._select_namespace(selector)
+        with selector.attempt(self._problems):
+            self._select_namespace(selector)
         hosts = selector.take("nodes", list[str], [])
         if selector.values.get("podPhaseSelectors") == ["Running"]:  # only running pods are targets anyway
             del selector.values["podPhaseSelectors"]
@@ -137,19 +180,21 @@ class Conversion:
             raise selector.refusal(used_instead, "pods must be selected by labelSelectors")
         terms = [f"role={self._role_of(labels, name)}"]
         terms += [f"rack={host}" for host in hosts]
+        self._targets[name]["select"] = ",".join(terms)
 
-        # A fault's peers are named by a selector alone, which has no mode.
-        known_modes = MODES if name == "selected" else ["all"]
-        mode = MODES[fields.choice("mode", known_modes)]
-        if "{}" in mode:
-            mode = mode.format(fields.take("value", int))
-        self._targets[name] = {"select": ",".join(terms), "mode": mode}
+    def _far_end(self, name: str) -> str:
+        """The selector of a set at the other end of a fault's links. A selector alone has no mode."""
+        select, mode = self._targets[name]["select"], self._targets[name]["mode"]
+        if mode != "all":
+            self.notes.append(f"the links with all pods of {select} are hit, not only with {mode} of them")
+        return str(select)
 
     def _select_namespace(self, selector: Fields) -> None:
-        default = [self._home] if self._home else None
-        namespaces = selector.take("namespaces", list[str], default)
+        namespaces = selector.take("namespaces", list[str], [self._home] if self._home else [])
+        if not namespaces:
+            raise selector.refusal("namespaces", "the manifest names no namespace; give --namespace")
         with_earlier = {*namespaces, self.namespace} - {""}
-        if not namespaces or len(with_earlier) != 1:
+        if len(with_earlier) != 1:
             raise selector.refusal("namespaces", "all targets must be in one namespace")
         self.namespace = namespaces[0]
 
@@ -165,7 +210,7 @@ class Conversion:
         containers = spec.take("containerNames", list[str], [])
         if len(containers) > 1:
             raise spec.refusal("containerNames", "a fault hits one container of a pod")
-        if containers:
+        if containers and "selected" in self.nodes:
             self.nodes["selected"]["container"] = containers[0]
 
     def _pod(self, spec: Fields) -> Iterator[Json]:
@@ -187,26 +232,32 @@ class Conversion:
             yield from self._partition(spec, direction)
             return
         if "target" in spec.values or direction != "to":
-            self._select(spec.part("target"), "peers")
+            self._select_peers(spec)
         for name in NETEM:
             # The action netem combines whichever of the others have options.
             if name == action or (action == "netem" and name in spec.values):
-                options = self._options(name, spec.part(name))
-                yield from self._on_links(spec, name, direction, options)
+                with spec.attempt(self._problems):
+                    yield from self._on_links(name, direction, self._options(name, spec.part(name)))
+
+    def _select_peers(self, spec: Fields) -> None:
+        self._targets["peers"] = {"select": "role=peers", "mode": "all"}
+        with spec.attempt(self._problems):
+            self._select(spec.part("target"), "peers")
 
     def _partition(self, spec: Fields, direction: str) -> Iterator[Json]:
         hosts = spec.take("externalTargets", list[str], [])
         for host in hosts:
-            yield {"action": "dependency-cut", "with": {"host": host}}
+            yield {"action": "dependency-cut", "with": _dependency(host)}
         if "target" in spec.values or direction != "to" or not hosts:
-            self._select(spec.part("target"), "peers")
-            options = {"from": self._targets["peers"]["select"], "direction": DIRECTIONS[direction]}
+            self._select_peers(spec)
+            options = {"from": self._far_end("peers"), "direction": DIRECTIONS[direction]}
             yield {"action": "partition", "with": options}
 
-    def _on_links(self, spec: Fields, name: str, direction: str, options: Json) -> Iterator[Json]:
+    def _on_links(self, name: str, direction: str, options: Json) -> Iterator[Json]:
         """Packets are lost at their receiver. All else happens at their sender."""
+        is_loss = NETEM[name] == "packet-loss"
         if "peers" not in self._targets:
-            if name == "loss":
+            if is_loss:
                 self.notes.append("the packets that the pods receive are lost, not those that they send")
             yield {"action": NETEM[name], "with": options}
             return
@@ -217,15 +268,17 @@ class Conversion:
             links.append(("peers", "selected"))
         for sender, receiver in links:
             here, there = sender, receiver
-            if name == "loss":
+            if is_loss:
                 here, there = receiver, sender
-            if self._targets[there]["mode"] != "all":
-                raise spec.refusal("mode", f"with the direction '{direction}', {name} can be converted only for 'all'")
-            yield {"action": NETEM[name], "targets": here, "with": options | {"peers": self._targets[there]["select"]}}
+            yield {"action": NETEM[name], "targets": here, "with": options | {"peers": self._far_end(there)}}
 
     def _options(self, name: str, fields: Fields) -> Json:
+        if correlation := fields.leave_out("correlation"):
+            self.notes.append(f"each packet's fate is drawn by itself, without {correlation}")
         if name == "delay":
             return self._delay(fields)
+        if name == "corrupt":
+            self.notes.append("packets are lost, as corrupted ones are when their checksum fails")
         if name == "bandwidth":
             return self._bandwidth(fields)
         return {"percent": fields.take(name, float)}
@@ -235,8 +288,6 @@ class Conversion:
         jitter_s = fields.seconds("jitter", 0.0)
         if jitter_s:
             self.notes.append("jitter only adds, so delay is the low end of the same range")
-        else:
-            fields.take("correlation", Number, 0)  # it has no effect
         least_s = max(0.001, latency_s - jitter_s)
         range_s = max(0, latency_s + jitter_s - least_s)
         return {"delay": f"{least_s * 1000:g}ms", "jitter": f"{range_s * 1000:g}ms"}
@@ -245,9 +296,8 @@ class Conversion:
         rate = re.fullmatch(r"(\d+) ?([kmg]?)(bps|bit)", fields.take("rate", str).lower())
         if not rate:
             raise fields.refusal("rate", "write it like 1mbps or 500kbit")
-        limit = fields.take("limit", int, 0)
-        buffer = fields.take("buffer", int, 0)
-        self.notes.append(f"the queue has its own size, not limit {limit} and buffer {buffer}")
+        if queue := fields.leave_out("limit", "buffer", "peakrate", "minburst"):
+            self.notes.append(f"the queue and its bursts have their own sizes, not {queue}")
         number, prefix, unit = rate.groups()
         return {"mbit": int(number) * MULTIPLIERS[prefix] * BITS[unit] / 1e6}
 
@@ -259,16 +309,28 @@ class Conversion:
             busy_cores = abs(cpu.take("workers", int) * cpu.take("load", int, 100)) / 100
             left_percent = round(100 / (1 + busy_cores))
             self.notes.append("no workers run: left-percent is the share of one core that they would leave")
+            self._leave_out_settings(cpu)
             yield {"action": "cpu-pressure", "with": {"left-percent": min(max(left_percent, 2), 80)}}
         if "memory" in stressors.values:
             memory = stressors.part("memory")
             size = memory.take("size", Number, "memory")
             memory.take("workers", int)  # they share that size, so their number does not matter
             self.notes.append(f"no workers take {size}: set left-mib to what they would leave of the pod's limit")
+            self._leave_out_settings(memory)
             yield {"action": "memory-pressure", "with": {"left-mib": 16}}
+
+    def _leave_out_settings(self, stressor: Fields) -> None:
+        if settings := stressor.leave_out("options", "oomScoreAdj"):
+            self.notes.append(f"without workers, {settings} can have no effect")
 
     def _dns(self, spec: Fields) -> Iterator[Json]:
         spec.choice("action", ["error"])
         if spec.take("patterns", list[str], []) not in ([], ["*"]):
             raise spec.refusal("patterns", "dns-failure affects all names; dependency-cut cuts one host")
         yield {"action": "dns-failure", "with": {"how": "refuse"}}
+
+
+def _dependency(target: str) -> Json:
+    """The options of ``dependency-cut`` for a host or a network, with or without a port."""
+    host, _, port = target.partition(":")
+    return {"host": host, "port": int(port)} if port.isdecimal() else {"host": target}

@@ -24,17 +24,20 @@ app = typer.Typer(add_completion=False)
 def convert(
     manifest: Annotated[Path, typer.Argument(help="A file of PodChaos, NetworkChaos, StressChaos or DNSChaos.")],
     context: Annotated[str, typer.Option(help="For the target files; the cluster is not contacted.")],
+    namespace: Annotated[str, typer.Option("--namespace", "-n", help="For manifests that name none.")] = "",
     image: remote.Image = None,
     out: Annotated[Path, typer.Option(help="Where the files go.")] = Path("game-days"),
 ) -> None:
     """Convert each Chaos Mesh manifest of a file to a playbook and its target file. Overwrites nothing."""
     texts: dict[str, str] = {}
-    for conversion in _conversions(manifest):
+    for conversion in _conversions(manifest, namespace):
         name = conversion.name
         if f"{name}.yaml" in texts:
             raise InputError(f"{manifest} has two manifests of the name {name}")
         settings = from_flags(context, conversion.namespace, image).model_dump(exclude_defaults=True)
-        notes = [" ".join(note.split()) for note in conversion.notes]  # a line break would end the comment
+        notes = [
+            " ".join(note.split()) for note in dict.fromkeys(conversion.notes)
+        ]  # a line break would end the comment
         comments = "".join(f"# Unlike in Chaos Mesh, {note}.\n" for note in notes)
         texts[f"{name}.targets.yaml"] = as_yaml({"kubernetes": settings, "nodes": conversion.nodes})
         texts[f"{name}.yaml"] = comments + as_yaml(conversion.playbook)
@@ -49,7 +52,7 @@ def convert(
     print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
 
 
-def _conversions(path: Path) -> list[Conversion]:
+def _conversions(path: Path, namespace: str) -> list[Conversion]:
     try:
         documents = list(filter(None, yaml.safe_load_all(read_text(path))))
     except (yaml.YAMLError, RecursionError) as error:
@@ -59,10 +62,10 @@ def _conversions(path: Path) -> list[Conversion]:
     done, problems = [], []
     for number, document in enumerate(documents, 1):
         try:
-            done.append(Conversion(document))
+            done.append(Conversion(document, namespace))
         except Unconvertible as error:
             place = f"{path}, manifest {number}" if len(documents) > 1 else path
-            problems.append(f"{place}: {error}")
+            problems += [f"{place}: {problem}" for problem in error.args]
     if problems:
         raise InputError("\n".join(problems), hint="Nothing was written. Change or remove these fields, and try again.")
     return done

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 from functools import partial
 from pathlib import Path
 from typing import Any
+
+import yaml
 
 from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
@@ -18,6 +21,7 @@ from chaos.kubernetes.credentials import (
     impersonation,
     token_of,
 )
+from chaos.kubernetes.proxy import Proxy, is_local
 
 MISSING_FILE = "File does not exist"
 """The only error of the official client that is safe to show. Others quote the user's whole entry, with its token."""
@@ -35,8 +39,9 @@ class Context:
         self._authorization = self._from_client
         self._impersonation: Headers = []
         self._has_provider = False
+        self._proxy: Proxy | None = None
         try:
-            merged = config.kube_config.KubeConfigMerger(files).config
+            merged = config.kube_config.KubeConfigMerger(_without_empty(files)).config
             known = [entry["name"] for entry in merged.value.get("contexts") or ()] if merged else []
             if name in known:
                 self._load(merged, name)
@@ -65,14 +70,17 @@ class Context:
         self.configuration.connection_pool_maxsize = size
         return client.ApiClient(self.configuration).rest_client.pool_manager
 
-    def websocket_tls(self) -> dict[str, Any]:
-        """The same TLS settings, as the ``sslopt`` of websocket-client."""
-        import certifi
+    def websocket_options(self) -> dict[str, Any]:
+        """The same settings for websocket-client. Raises :class:`CredentialsError`."""
+        # Unless it is given a proxy that applies to no host, it takes one from the environment.
+        direct = {"http_proxy_host": "unused", "http_proxy_port": 1, "http_no_proxy": ["*"]}
+        return {"sslopt": self._websocket_tls(), **(self._proxy.websocket_options() if self._proxy else direct)}
 
+    def _websocket_tls(self) -> dict[str, Any]:
         settings = self.configuration
         options = {"certfile": settings.cert_file, "keyfile": settings.key_file, "cert_reqs": ssl.CERT_NONE}
         if settings.verify_ssl:
-            options |= {"cert_reqs": ssl.CERT_REQUIRED, "ca_certs": settings.ssl_ca_cert or certifi.where()}
+            options |= {"cert_reqs": ssl.CERT_REQUIRED, "ca_certs": settings.ssl_ca_cert}  # or else the system's
         if settings.tls_server_name:
             options["server_hostname"] = settings.tls_server_name
         return options
@@ -90,18 +98,32 @@ class Context:
         # Taken out, so that the official client does not act on them.
         token, file, program = (user.pop(key, None) for key in ("token", "tokenFile", "exec"))
         KubeConfigLoader(merged, name, config_base_path=None).load_and_set(self.configuration)
+        self._proxy = self._proxy_for(cluster.get("proxy-url"))
+        self.configuration.proxy = None
+        if self._proxy is not None:
+            self._proxy.configure(self.configuration)
         if self._has_provider and self.configuration.api_key:
             return
-        if token:
-            self._authorization = partial(bearer, token, "'token' in the kubeconfig")
-        elif file:
+        if file and (not token or (directory / file).is_file()):
             self._authorization = partial(token_of, directory / file)
-        elif program:
+        elif token:
+            self._authorization = partial(bearer, token, "'token' in the kubeconfig")
+        elif program and not (user.get("username") or self.configuration.cert_file):
             plugin = Plugin(program, cluster, directory, name)
             self._authorization = plugin.authorization
             if plugin.certificate:
                 self.configuration.cert_file = str(plugin.certificate)
                 self.configuration.key_file = None
+
+    def _proxy_for(self, own_url: str | None) -> Proxy | None:
+        """The kubeconfig's always applies. One of the environment heeds ``NO_PROXY``, and is not for this machine."""
+        from kubernetes.client.rest import should_bypass_proxies
+
+        settings = self.configuration
+        if own_url:
+            return Proxy(own_url)
+        is_exempt = is_local(settings.host) or should_bypass_proxies(settings.host, settings.no_proxy or "")
+        return Proxy(settings.proxy) if settings.proxy and not is_exempt else None
 
     def _from_client(self) -> str:
         """The Authorization header that the official client makes of a password or of an ``auth-provider``."""
@@ -115,6 +137,15 @@ class Context:
         if self._has_provider:
             raise failed
         return ""
+
+
+def _without_empty(files: str) -> str:
+    """The official client refuses an empty file, such as one that a tool has yet to fill."""
+
+    def has_content(path: str) -> bool:
+        return not os.path.isfile(path) or yaml.safe_load(Path(path).read_bytes()) is not None
+
+    return os.pathsep.join(filter(has_content, files.split(os.pathsep)))
 
 
 def _is_header(value: str) -> bool:

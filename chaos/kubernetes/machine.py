@@ -283,7 +283,8 @@ def _accepts_at_ipv6_loopback(reach: Callable[..., Json]) -> bool:
 
 class PodsWithAgents(Pods, OnAgents):
     """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
-    five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod."""
+    five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod.
+    A file system that a fault has shut down is mounted again only for a new pod, so then any pod is deleted."""
 
     name = "pods-with-agents"
     missing_hint = ""

@@ -107,7 +107,7 @@ class OnAgents(Remote):
     # Network.
 
     def _network(self, node: str) -> Sequence[int]:
-        """The pod's sandbox, which outlasts its containers; no process at all if there is none."""
+        """The pod's sandbox, which outlasts its containers, or else its oldest container; no process without any."""
         pod = self.pod(node)
         if pod is None or not pod.host:
             return NO_PROCESS
@@ -252,7 +252,20 @@ class OnAgents(Remote):
         silenced = dict.fromkeys(self.silenced_with(list(targets)))
         silence = self._filter(lease, {"input": [DROP], "output": [DROP]}, silenced, "p")
         start = Change(undo=[step("start", nodes=list(nodes)), step("find_marks", nodes=disks, mark=mark)])
+        silence = self._held_networks(targets).then(silence)
         return start.then(silence).then(Change(cut, [step("on_nodes", steps=finish)]))
+
+    def _held_networks(self, targets: Mapping[str, Json]) -> Change:
+        """Keep the silence within reach in the pods that have no sandbox process, as under CRI-O."""
+        hold, release = {}, {}
+        for node, target in targets.items():
+            network = list(self._network(node))
+            if network == [target["pid"], target["started"]]:
+                hold[node] = [step("hold_network", network=network)]
+                release[node] = [step("release_network", network=network)]
+        if not hold:
+            return Change()
+        return Change(lambda: self.on_nodes(hold), [step("on_nodes", steps=release)])
 
     def _power_target(self, node: str, lose_unsynced: bool) -> Json:
         pid, started = self.identity(node)

@@ -15,7 +15,7 @@ from chaos.faults.fields import NAME_PATTERN
 from chaos.faults.network.rules import Filter
 from chaos.machines.linux import CLOSED_PORT, Route, Victim
 
-HOST_PATTERN = r"^[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*\.?$"
+HOST_PATTERN = r"^[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*\.?$|^\d{1,3}(\.\d{1,3}){3}/\d{1,2}$"
 
 
 class DependencyCutOptions(Strict):
@@ -23,7 +23,7 @@ class DependencyCutOptions(Strict):
 
     name: str | None = Field(default=None, pattern=NAME_PATTERN, description="a role or a node, such as memds")
     host: str | None = Field(
-        default=None, pattern=HOST_PATTERN, description="or an IPv4 address, or a name that the target resolves"
+        default=None, pattern=HOST_PATTERN, description="or an IPv4 address or network, or a name that it resolves"
     )
     port: int | None = Field(default=None, ge=1, le=65535, description="block only this port")
     how: Literal["drop", "reset"] = Field(default="drop", description="silence, or a TCP reset")
@@ -32,6 +32,8 @@ class DependencyCutOptions(Strict):
     def one_dependency(self) -> DependencyCutOptions:
         if (self.name is None) == (self.host is None):
             raise ValueError("give either 'name' (a role or a node) or 'host'")
+        if self.host is not None and "/" in self.host:
+            ipaddress.IPv4Network(self.host)  # its error says what is wrong
         return self
 
 
@@ -51,7 +53,10 @@ class DependencyCut(Filter[DependencyCutOptions]):
         return None if name is None else [f"role={name}", f"node={name}"]
 
     def undo(self, victim: Victim) -> list[Step]:
-        if (host := self.options.host) is not None:
+        host = self.options.host
+        if host is not None and "/" in host:
+            self._resolved = [host]
+        elif host is not None:
             self._resolved = _resolve(victim, host)
             self._routes = [route for address in self._resolved for route in self._routes_at(victim, host, address)]
         return super().undo(victim)
@@ -83,7 +88,7 @@ class DependencyCut(Filter[DependencyCutOptions]):
         """Choose the address to probe. Only a Service is contacted: at other ports its address leads nowhere."""
         if not self._routes:
             addresses = self._resolved or victim.peers or ()
-            self.witness = (addresses[0], self.options.port or CLOSED_PORT)
+            self.witness = (_address_in(addresses[0]), self.options.port or CLOSED_PORT)
             return
         for route in self._routes:
             if route.is_tcp:
@@ -113,6 +118,12 @@ class DependencyCut(Filter[DependencyCutOptions]):
     def refusal(self, *, simulated: bool) -> str | None:
         plain = self.options == DependencyCutOptions(name=self.options.name or "any")
         return "it has no host names, ports or resets" if simulated and not plain else None
+
+
+def _address_in(network: str) -> str:
+    """An address to probe; of a network, the last that a host may have, since the first is often the gateway."""
+    addresses = ipaddress.ip_network(network)
+    return str(addresses[-2 if addresses.num_addresses > 2 else 0])
 
 
 def _resolve(victim: Victim, host: str) -> list[str]:

@@ -1,3 +1,5 @@
+import re
+
 import pytest
 import yaml
 
@@ -9,15 +11,15 @@ PEERS = "target: {mode: all, selector: {labelSelectors: {app: db}}}"
 
 @pytest.fixture
 def convert(tmp_path):
-    def convert(kind, fields):
+    def convert(kind, fields, *flags, namespace="shop"):
         spec = {"mode": "all", "duration": "1m30s", "selector": {"labelSelectors": {"app": "web"}}}
         manifest = {
             "kind": kind,
-            "metadata": {"name": "it", "namespace": "shop"},
+            "metadata": {"name": "it", "namespace": namespace},
             "spec": spec | yaml.safe_load(f"{{{fields}}}"),
         }
         (tmp_path / "in.yaml").write_text(yaml.safe_dump(manifest), encoding="utf-16")
-        return cli.run(["convert", str(tmp_path / "in.yaml"), "--context=c", f"--out={tmp_path}/out"])
+        return cli.run(["convert", str(tmp_path / "in.yaml"), "--context=c", f"--out={tmp_path}/out", *flags])
 
     return convert
 
@@ -41,6 +43,8 @@ def convert(tmp_path):
             "with: {from: role=peers, direction: inbound}",
         ),
         ("NetworkChaos", "action: partition, externalTargets: [db.test]", "action: dependency-cut"),
+        ("NetworkChaos", "action: partition, externalTargets: ['10.0.0.0/8:22']", "with: {host: 10.0.0.0/8, port: 22}"),
+        ("NetworkChaos", "action: corrupt, corrupt: {corrupt: '3'}", "action: packet-loss, with: {percent: 3}"),
         ("StressChaos", "stressors: {cpu: {workers: 3}}", "with: {left-percent: 25}"),
         ("DNSChaos", "action: error", "action: dns-failure"),
     ],
@@ -61,8 +65,8 @@ def test_a_manifest_becomes_one_action(convert, tmp_path, kind, fields, expected
         ("PodChaos", "action: pod-failure, duration: null", "spec.duration"),
         ("PodChaos", "action: pod-kill, selector: {namespaces: [a, b]}", "spec.selector.namespaces"),
         ("PodChaos", "action: pod-kill, selector: {labelSelectors: {a: b}, pods: {shop: [x]}}", "spec.selector.pods"),
-        ("NetworkChaos", "action: loss, loss: {loss: '25', correlation: '25'}", "spec.loss.correlation"),
-        ("NetworkChaos", "action: netem, corrupt: {corrupt: '1'}", "spec.corrupt"),
+        ("NetworkChaos", "action: delay, delay: {latency: 1s, reorder: {gap: 2}}", "spec.delay.reorder"),
+        ("NetworkChaos", "action: delay, delay: {latency: 1s}, externalTargets: [db.test]", "spec.externalTargets"),
         ("NetworkChaos", "action: delay, delay: {latency: soon}", "spec.delay.latency"),
         ("DNSChaos", "action: error, patterns: [db.*]", "spec.patterns"),
     ],
@@ -71,3 +75,30 @@ def test_a_field_without_an_equivalent_is_refused_by_name(convert, tmp_path, cap
     assert convert(kind, fields) == 2
     assert f"{named}:" in capsys.readouterr().err
     assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "comment"),
+    [
+        ("NetworkChaos", "action: loss, loss: {loss: '25', correlation: '30'}", "without correlation 30"),
+        ("NetworkChaos", "action: bandwidth, bandwidth: {rate: 1mbps, peakrate: 9}", "not peakrate 9"),
+        ("NetworkChaos", f"action: partition, {PEERS.replace('all', 'one')}", "all pods of role=peers are hit"),
+        ("StressChaos", "stressors: {memory: {workers: 1, oomScoreAdj: -5}}", "oomScoreAdj -5 can have no effect"),
+    ],
+)
+def test_what_is_left_out_is_named_in_a_comment(convert, tmp_path, kind, fields, comment):
+    assert convert(kind, fields) == 0
+    assert comment in (tmp_path / "out/it.yaml").read_text().partition("title:")[0]
+
+
+def test_all_problems_are_named_at_once_and_nothing_else(convert, capsys):
+    fields = "action: netem, mode: some, delay: {latency: soon, jitter: 1s}, loss: {loss: '1', burst: 2}, device: eth1"
+    assert convert("NetworkChaos", fields, namespace=None) == 2
+    named = re.findall(r"in\.yaml: (\S+):", capsys.readouterr().err)
+    assert named == ["spec.mode", "spec.selector.namespaces", "spec.delay.latency", "spec.device", "spec.loss.burst"]
+
+
+@pytest.mark.parametrize(("written", "expected"), [(None, "given"), ("shop", "shop")])
+def test_the_namespace_is_for_manifests_without_one(convert, tmp_path, written, expected):
+    assert convert("PodChaos", "action: pod-kill", "-n", "given", namespace=written) == 0
+    assert file.load(tmp_path / "out/it.targets.yaml").kubernetes.namespace == expected

@@ -17,6 +17,7 @@ from chaos.machines.agent.hostops import STEP_S, OpFailed, boot_clock, kill, op,
 CLONE_FS = 0x200
 Process = Sequence[int]
 T = TypeVar("T")
+_held_networks: dict[tuple[int, ...], int] = {}
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -112,18 +113,54 @@ def enter(process: Process, namespace: str) -> None:
         libc("setns", file.fileno(), 0)
 
 
+def _open_network(process: Process) -> int:
+    descriptor = os.open(f"/proc/{pid_of(process)}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        pid_of(process)  # after the open: until then the pid could become another's
+        if os.path.samestat(os.fstat(descriptor), os.stat("/proc/self/ns/net")):
+            raise OpFailed(f"process {process[0]} has no network of its own: the fault would hit the whole machine")
+    except BaseException:
+        os.close(descriptor)
+        raise
+    return descriptor
+
+
+@op
+def hold_network(network: Process) -> None:
+    """Keep a process's network namespace within reach after it has ended, until :func:`release_network`.
+
+    Under CRI-O a pod has no sandbox process, so its namespace is known only by the container that a fault ends.
+    """
+    if tuple(network) not in _held_networks:
+        _held_networks[tuple(network)] = _open_network(network)
+
+
+@op
+def release_network(network: Process) -> None:
+    if (descriptor := _held_networks.pop(tuple(network), None)) is not None:
+        os.close(descriptor)
+
+
+def has_network(network: Process) -> bool:
+    return tuple(network) in _held_networks or alive(network)
+
+
 def in_network(network: Process | None, work: Callable[[], T]) -> T:
     """Run ``work`` in a process's network namespace. The host's is refused, unless requested by passing None."""
     if network is None:
         return work()
-    if os.readlink(f"/proc/{pid_of(network)}/ns/net") == os.readlink("/proc/self/ns/net"):
-        raise OpFailed(f"process {network[0]} has no network of its own: the fault would hit the whole machine")
+    held = _held_networks.get(tuple(network))
+    descriptor = _open_network(network) if held is None else os.dup(held)
 
     def entered() -> T:
-        enter(network, "net")
+        libc("unshare", CLONE_FS)
+        libc("setns", descriptor, 0)
         return work()
 
-    return in_thread(entered)
+    try:
+        return in_thread(entered)
+    finally:
+        os.close(descriptor)
 
 
 def in_files(process: Process, work: Callable[[], T]) -> T:

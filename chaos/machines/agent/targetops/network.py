@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from chaos.machines.agent.hostops import CLONE_NEWNET, OpFailed, boot_clock, command, op
-from chaos.machines.agent.targetops.inside import Process, alive, in_network, in_thread, libc, read_inside
+from chaos.machines.agent.targetops.inside import Process, has_network, in_network, in_thread, libc, read_inside
 
 DISCARD_PORT = 9
 PROTOCOLS = (socket.IPPROTO_TCP, socket.IPPROTO_UDP, socket.IPPROTO_ICMP)
@@ -31,7 +31,7 @@ def run_in(network: Process | None, argv: Sequence[str], stdin: str | None = Non
 @op
 def undo_in(network: Process | None, argv: Sequence[str], stdin: str | None = None) -> None:
     """Run an undo command in the target's network namespace, unless that has vanished with the target."""
-    if network is None or alive(network):
+    if network is None or has_network(network):
         run_in(network, argv, stdin)
 
 

@@ -133,10 +133,11 @@ class Api:
         from kubernetes.stream import ws_client
 
         headers = [f"{name}: {value}" for name, value in self._identity()]
-        options = {"header": [*headers, "Sec-WebSocket-Protocol: v4.channel.k8s.io"], "redirect_limit": 0}
+        headers.append("Sec-WebSocket-Protocol: v4.channel.k8s.io")
         url = ws_client.get_websocket_url(self._url(path, query))
         try:
-            return websocket.create_connection(url, TIMEOUT_S, **options, **self._login.websocket_options())
+            options = self._login.websocket_options()
+            return websocket.create_connection(url, TIMEOUT_S, header=headers, redirect_limit=0, **options)
         except (OSError, websocket.WebSocketException, CredentialsError, python_socks.ProxyError) as error:
             raise ApiError(_message(getattr(error, "resp_body", None) or str(error).encode())) from None
 

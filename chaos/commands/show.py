@@ -14,6 +14,7 @@ from blackstart._shared.documents.units import format_duration
 from chaos.actions import Planned
 from chaos.commands.terminal import results
 from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.playbook import Playbook
 from chaos.playbook.actions import held_until, moment_of
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
@@ -96,7 +97,7 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         fixed = room if column == "targets" and out.width < NARROW else None
         table.add_column(column, overflow="fold", width=fixed)
     for action in plan.actions:
-        table.add_row(*(escape(cell) for cell in action_cells(action)))
+        table.add_row(*(escape(cell) for cell in action_cells(action, playbook)))
     out.print()
     out.print(table)
     for warning in prepared.warnings:
@@ -150,7 +151,7 @@ def canary_text(spec: CanarySpec, subject: object) -> str:
     )
 
 
-def action_cells(action: Planned) -> tuple[str, str, str, str, str]:
+def action_cells(action: Planned, playbook: Playbook) -> tuple[str, str, str, str, str]:
     """One row of the plan's table."""
     join = shlex.join if action.kind == "command" else ", ".join
     options = ", ".join(
@@ -161,7 +162,7 @@ def action_cells(action: Planned) -> tuple[str, str, str, str, str]:
     if action.kind == "human":
         who, options = "a person", str(action.options["prompt"])
     elif action.late:
-        who = f"{action.target_set} (decided at injection)"
+        who = f"{action.target_set} (decided at injection): {playbook.targets[action.target_set].mode}"
     else:
         who = ", ".join(action.targets) or "nobody (on-empty: skip)"
     what = f"{action.name}\n{action.kind} {options}".rstrip()

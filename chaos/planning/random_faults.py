@@ -22,8 +22,8 @@ from chaos.playbook.survivable import Survivable
 
 KINDS_MAX = 3
 FAULTS_MAX = 500
-PATIENCE_S = 5.0
-"""Long enough for an election, whose winner may be the target."""
+PATIENCE_S = 12.0
+"""Long enough for an election, whose winner may be the target, and for a node to start again on a busy host."""
 MOMENT_S = 6.0
 AT_A_MOMENT, FOLLOWED_UP = 0.25, 0.4
 """The shares of faults that wait for a write or a log line, and of those whose aftermath gets a fault of its own."""
@@ -46,6 +46,14 @@ class Aim(NamedTuple):
     spec: TargetSpec
     example: Sequence[NodeRef]
     weight: int
+    voters: Sequence[NodeRef] = ()
+    """Those among whom a leader or a follower is chosen."""
+
+    def contends_with(self, other: Aim) -> bool:
+        """Whether the two may need the same node. Leaders and followers are chosen among the free nodes."""
+        if len(self.voters) > 2 and other.voters:
+            return False
+        return any(node in (other.voters or other.example) for node in self.voters or self.example)
 
 
 class Drawn(NamedTuple):
@@ -54,6 +62,23 @@ class Drawn(NamedTuple):
     at_s: float
     for_s: float
     when: Moment | None = None
+
+    @property
+    def end_s(self) -> float:
+        return self.at_s + self.for_s
+
+    def after_rivals(self, earlier: Sequence[Drawn]) -> Drawn:
+        """Postponed until its nodes are free: a node has one fault at a time."""
+        if self.when is not None and self.when.event == "recovery":
+            return self  # its moment comes after the fault that it follows
+        postponed = self
+        for rival in sorted(earlier, key=lambda fault: fault.at_s):
+            overlaps = rival.at_s < postponed.end_s and postponed.at_s < rival.end_s
+            if overlaps and self.aim.contends_with(rival.aim):
+                postponed = postponed._replace(at_s=rival.end_s)
+        if postponed != self and self.when is not None and self.when.event == "election":
+            return postponed._replace(when=None)  # that is over by then
+        return postponed
 
     def as_action(self, number: int) -> FaultAction:
         """With a target set of its own, which :func:`set_name` names."""
@@ -85,20 +110,23 @@ class Drawer:
         kinds = self._swarm(options.faults or self._space.survives)
         drawn: list[Drawn] = []
 
-        def draw(at_s: float, when: Moment | None) -> Drawn:
+        def draw(at_s: float, when: Moment | None) -> bool:
+            """Add a fault, unless there is no time left for it."""
             kind = self._rng.choice(kinds)
             aims = self.aims(kind)
             (aim,) = self._rng.choices(aims, [aim.weight for aim in aims])
             for_s = self._rng.uniform(options.shortest, options.longest)
-            return Drawn(kind, aim, at_s, max(min(for_s, end_s - at_s), 0.1), when)
+            fault = Drawn(kind, aim, at_s, for_s, when).after_rivals(drawn)
+            if drawn and fault.at_s + options.shortest > end_s:
+                return False
+            drawn.append(fault._replace(for_s=max(min(for_s, end_s - fault.at_s), 0.1)))
+            return True
 
         at_s = action.at
         while not drawn or (at_s + options.shortest <= end_s and len(drawn) < FAULTS_MAX):
-            if sum(fault.at_s + fault.for_s > at_s for fault in drawn) < options.at_once:
-                drawn.append(draw(at_s, self._moment_of_its_own()))
-                aftermath = self._aftermath_of(drawn[-1])
-                if aftermath is not None and aftermath[0] + options.shortest <= end_s:
-                    drawn.append(draw(*aftermath))
+            has_room = sum(fault.end_s > at_s for fault in drawn) < options.at_once
+            if has_room and draw(at_s, self._moment_of_its_own()) and (aftermath := self._aftermath_of(drawn[-1])):
+                draw(*aftermath)
             at_s += self._rng.expovariate(1 / options.every)
         return sorted(drawn, key=lambda fault: fault.at_s)
 
@@ -166,9 +194,9 @@ class Drawer:
         leader, follower = (
             TargetSpec(select=[f"role={role}"], mode=f"{who}-of({role})") for who in ("leader", "follower")
         )
-        yield Aim(leader, voters[:1], LEADER_WEIGHT)
+        yield Aim(leader, voters[:1], LEADER_WEIGHT, voters)
         if len(voters) > 1:
-            yield Aim(follower, voters[:1], OTHER_WEIGHT)
+            yield Aim(follower, voters[:1], OTHER_WEIGHT, voters)
         if len(voters) > 2:
             yield _at(self._rng.sample(voters, len(voters) // 2 + 1), OTHER_WEIGHT)
 

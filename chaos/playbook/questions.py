@@ -80,6 +80,10 @@ class Question(Strict):
         """Describe the probe for display."""
         return f"GET {self.http}" if self.http else shlex.join(self.command) if self.command else f"port {self.tcp}"
 
+    def in_full(self) -> str:
+        """Describe the probe with what it looks for, since a wrong pattern looks like a sick node."""
+        return self.asks() if self.body is None else f"{self.asks()} with an answer that matches '{self.body}'"
+
     def port(self) -> int:
         """The port of the node that the probe connects to; 0 for none."""
         if self.http and (parts := urlsplit(self.http)).hostname == ADDRESS:

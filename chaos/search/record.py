@@ -25,11 +25,12 @@ def coverage_of(play: Play) -> Coverage:
     coverage = Coverage(schedules=1, operations=play.verdict.load.operations, elections=elections)
     effects = {fault.name: fault.effect for fault in play.verdict.faults}
     for action, targets in schedule_of(play.prepared.playbook):
+        what = _struck(targets, play.prepared.plan.nodes)
         if effects.get(action.name) != "confirmed":
-            coverage.left_out += 1
+            coverage.count_missed(action.action, what)
             continue
         moment = None if action.when is None else action.when.event or "log line"
-        coverage.count_fault(action.action, _struck(targets, play.prepared.plan.nodes), moment)
+        coverage.count_fault(action.action, what, moment)
     return coverage
 
 

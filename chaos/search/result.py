@@ -19,6 +19,8 @@ class Coverage(msgspec.Struct, kw_only=True):
     """By kind, and then by what was struck: ``leader of etcd``."""
     left_out: int = 0
     """Faults that had no room in the blast radius, no target, or whose moment did not come."""
+    missed: dict[str, dict[str, int]] = {}
+    """Those of a user's system, like ``faults``."""
     moments: dict[str, int] = {}
     elections: int = 0
     operations: int = 0
@@ -28,6 +30,15 @@ class Coverage(msgspec.Struct, kw_only=True):
         if moment is not None:
             _add(self.moments, {moment: 1})
 
+    def count_missed(self, kind: str, what: str) -> None:
+        self.left_out += 1
+        _add(self.missed.setdefault(kind, {}), {what: 1})
+
+    def never_played(self) -> Iterator[tuple[str, str]]:
+        """Each kind of fault, with what it was to strike, that was drawn but always left out."""
+        for kind, counts in sorted(self.missed.items()):
+            yield from ((kind, what) for what in sorted(counts) if what not in self.faults.get(kind, {}))
+
     def add(self, other: Coverage) -> None:
         self.schedules += other.schedules
         self.left_out += other.left_out
@@ -36,6 +47,8 @@ class Coverage(msgspec.Struct, kw_only=True):
         _add(self.moments, other.moments)
         for kind, counts in other.faults.items():
             _add(self.faults.setdefault(kind, {}), counts)
+        for kind, counts in other.missed.items():
+            _add(self.missed.setdefault(kind, {}), counts)
 
     @property
     def fault_count(self) -> int:
@@ -88,6 +101,8 @@ class Violation(msgspec.Struct, kw_only=True):
         """What people read about it. ``command`` plays it again."""
         if why_not_shrunk:
             yield f"not shrunk: {why_not_shrunk}. The schedule:"
+        elif self.playbook and not self.is_finished:
+            yield f"shrinking was interrupted at {len(self.faults)} of {counted(self.first_faults, 'fault')}:"
         else:
             yield f"shrunk from {self.first_faults} to {counted(len(self.faults), 'fault')}:"
         yield from (f"  {fault}" for fault in self.faults)
@@ -126,6 +141,9 @@ class Result(msgspec.Struct, kw_only=True):
         for kind in dict.fromkeys(survives):
             if kind not in coverage.faults:
                 yield Claim(as_id(f"fault:{kind}"), "untested", "no schedule has played it", excluded=True)
+        for kind, what in coverage.never_played():
+            if kind in coverage.faults:
+                yield Claim(as_id(f"fault:{kind} of {what}"), "untested", "it was always left out", excluded=True)
 
     def lines(self) -> Iterator[str]:
         """The verdict's sentence, and what was covered."""
@@ -139,6 +157,8 @@ class Result(msgspec.Struct, kw_only=True):
             yield f"at telling moments: {_tally(coverage.moments)}"
         if coverage.left_out:
             yield f"{counted(coverage.left_out, 'fault')} left out, for want of room, a target or a moment"
+        for kind, counts in sorted(coverage.missed.items()):
+            yield f"  {kind}: {_tally(counts)}"
         for play in self.inconclusive:
             yield f"proved nothing: {play.run}: {play.why}"
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 
 from blackstart.errors import Deviation, InputError
@@ -13,8 +14,8 @@ from chaos.search.record import Record, coverage_of
 from chaos.search.result import Inconclusive, Violation
 from chaos.search.schedules import Playbooks, Schedule, schedule_of
 from chaos.search.shrinking import Failure, PlaybookShrinker
-from reports.phrases import counted, span
-from reports.rundir import RunDir
+from reports.phrases import counted, listed, span
+from reports.rundir import RunDir, Verdict
 
 INCONCLUSIVE_MAX = 3
 """So many in a row end the search: the next would hardly be better."""
@@ -35,12 +36,14 @@ class Search:
 
     def run(self, seconds: float, repeats: int) -> None:
         """Begin new schedules for so long. Raises :class:`Interrupted`, :class:`Deviation` or :class:`InputError`."""
+        playbook = self._write("random.yaml", self._playbooks.random())
+        self._player.prepare(playbook, self._record.seed)  # its errors speak of explore.survives, not of target sets
         if text := self._playbooks.every_fault():
             check = self._write("every-fault.yaml", text)
             self._player.prepare(check, 0)
             Path(check).unlink()
         if self._record.violation is None:
-            self._find(seconds)
+            self._find(playbook, seconds)
         violation = self._record.violation
         if violation is None or violation.is_finished or not self._player.environment.starts_afresh:
             return
@@ -51,9 +54,8 @@ class Search:
         (self._directory / name).write_text(text, encoding="utf-8")
         return str(self._directory / name)
 
-    def _find(self, seconds: float) -> None:
+    def _find(self, playbook: str, seconds: float) -> None:
         record, began_s, earlier_s = self._record, time.monotonic(), self._record.seconds
-        playbook = self._write("random.yaml", self._playbooks.random())
         inconclusive = 0
         while record.violation is None and (took_s := time.monotonic() - began_s) < seconds:
             prepared = self._player.prepare(playbook, record.seed + record.drawn)
@@ -76,9 +78,12 @@ class Search:
             self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
             self._say(f"  {verdict.verdict}: {why}")
             return False
-        self._record.coverage.add(coverage_of(play))
+        coverage = coverage_of(play)
+        self._record.coverage.add(coverage)
         if play.has_passed:
             self._say(f"  passed: {counted(verdict.load.operations, 'operation')}")
+            for kind, counts in coverage.missed.items():
+                self._say(f"  left out: {kind} of {listed(list(counts))}")
             play.discard()
             return True
         self._say(f"  FAILED: {verdict.why[0]}")
@@ -86,18 +91,19 @@ class Search:
         self._record.violation = violation = Violation(
             kind=kind,
             seed=play.prepared.seed,
-            why=next(claim.text for claim in verdict.claims if claim.id == kind) or f"{kind} does not hold",
+            why=_why(verdict, kind),
             first_run=str(play.run.path),
             first_faults=len(schedule),
             playbook=str(self._directory / SMALLEST),
             run=str(play.run.path),
         )
-        self._save(violation, schedule, violation.run)
+        self._save(violation, Failure(schedule, verdict, violation.run))
         return True
 
-    def _save(self, violation: Violation, schedule: Schedule, run: str) -> None:
-        violation.faults, violation.run = [strike.in_words() for strike in schedule], run
-        self._write(SMALLEST, self._text(violation, schedule))
+    def _save(self, violation: Violation, failure: Failure) -> None:
+        violation.faults = [strike.in_words() for strike in failure.schedule]
+        violation.run, violation.why = failure.run, _why(failure.verdict, violation.kind)
+        self._write(SMALLEST, self._text(violation, failure.schedule))
         self._record.write(self._directory)
 
     def _text(self, violation: Violation, schedule: Schedule) -> str:
@@ -113,8 +119,12 @@ class Search:
             raise InputError(f"{violation.run} has lost its verdict", hint="Begin another search.")
         first = Failure(schedule_of(prepared.playbook), verdict, violation.run)
 
+        attempted: list[Schedule] = []
+
         def attempt(candidate: Schedule) -> Failure | None:
-            self._say(f"shrinking: {'; '.join(strike.in_words() for strike in candidate)}")
+            faults = "; ".join(strike.in_words() for strike in candidate)
+            self._say("  once more, to rule out luck" if candidate in attempted else f"shrinking: {faults}")
+            attempted.append(candidate)
             path = self._write("candidate.yaml", self._text(violation, candidate))
             try:
                 planned = self._player.prepare(path, None)
@@ -126,9 +136,7 @@ class Search:
             play = self._player.play(planned)
             return Failure(candidate, play.verdict, str(play.run.path)) if self._recurs(violation, play) else None
 
-        def save(failure: Failure) -> None:
-            self._save(violation, failure.schedule, failure.run)
-
+        save = partial(self._save, violation)
         shrinker = PlaybookShrinker(first, violation.kind, prepared.subject.fault_space.groups, attempt, save)
         shrinker.shrink()
         if repeats:
@@ -145,13 +153,13 @@ class Search:
         """Save the first candidate that fails at least every second time, or else the one that fails most often."""
         rates = []
         for failure in candidates:
-            self._save(violation, failure.schedule, failure.run)
+            self._save(violation, failure)
             self._measure(violation, repeats)
             if 2 * violation.failed >= violation.played:
                 return
             rates.append((violation.failed, violation.played, failure))
         violation.failed, violation.played, failure = max(rates, key=lambda rate: rate[0] / rate[1])
-        self._save(violation, failure.schedule, failure.run)
+        self._save(violation, failure)
 
     def _measure(self, violation: Violation, repeats: int) -> None:
         def begins(number: int) -> None:
@@ -161,8 +169,12 @@ class Search:
         for play in self._player.repeat(violation.playbook, None, repeats, begins):
             if self._recurs(violation, play):
                 violation.failed += 1
-                violation.run = str(play.run.path)
+                violation.run, violation.why = str(play.run.path), _why(play.verdict, violation.kind)
             violation.played += 1
             self._record.write(self._directory)
             if 2 * (violation.played - violation.failed) > repeats:
                 return
+
+
+def _why(verdict: Verdict, kind: str) -> str:
+    return next(claim.text for claim in verdict.claims if claim.id == kind) or f"{kind} does not hold"

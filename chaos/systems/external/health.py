@@ -128,7 +128,7 @@ class TargetHealth:
             stale = [name for name, at in self._checked_wall_s.items() if at < self._required_wall_s]
             found += [f"{name}: {STALE}" for name in stale if not self.trouble[name] and name not in self.damaged]
             return found + [
-                f"{role} has no leader: no healthy node passes {question.asks()}"
+                f"{role} has no leader: no healthy node passes {question.in_full()}"
                 for role, question in self._leader_questions.items()
                 if question is not None and self._leader(role) is None
             ]

@@ -1,7 +1,7 @@
 """Random schedules and shifted timing are values, so what they may never do is tested without a system."""
 
 from collections import Counter
-from itertools import pairwise
+from itertools import combinations, pairwise
 from random import Random
 from types import SimpleNamespace
 
@@ -57,6 +57,18 @@ def test_faults_aim_at_roles_overlap_and_wait_for_moments():
     assert aims.keys() == {"leader-of(member)", "follower-of(member)", 1, 2, 4}
     assert moments.keys() == {"acknowledgement", "election", "recovery", None}
     assert overlaps > 30
+
+
+def test_no_fault_is_drawn_for_a_time_when_a_node_that_it_names_has_another():
+    pairs = 0
+    for seed in range(200):
+        schedule = [strike for strike in schedule_of(drawn(seed)) if strike.targets.mode == "all"]
+        timed = [strike for strike in schedule if not (strike.action.when and strike.action.when.event == "recovery")]
+        for first, second in combinations(timed, 2):
+            if set(first.targets.select) & set(second.targets.select):
+                pairs += 1
+                assert first.action.at + first.for_s <= second.action.at + 0.11, seed
+    assert pairs > 100
 
 
 def test_only_moments_that_can_be_observed_are_waited_for():

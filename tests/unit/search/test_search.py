@@ -210,3 +210,15 @@ def test_the_verdict_on_repeated_plays(words, sentence):
     faults = [FaultRecord(name="x", kind="crash", effect="confirmed")]
     plays = [Play(None, None, Verdict(verdict=word, playbook="x", faults=faults)) for word in words.split()]
     assert verdict_on(plays, None).sentence.startswith(sentence)
+
+
+def test_a_pass_names_the_faults_that_were_drawn_and_never_played():
+    record = Record(targets_digest="", seed=1)
+    record.coverage.schedules = 1
+    record.coverage.count_fault("power-off", "leader of member", None)
+    record.coverage.count_missed("power-off", "leader of member")
+    record.coverage.count_missed("power-off", "all nodes")
+    record.conclude(["power-off"], None)
+    assert "power-off-of-all-nodes" in record.why
+    assert "leader" not in record.why
+    assert "  power-off: all nodes 1, leader of member 1" in record.lines()

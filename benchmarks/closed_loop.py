@@ -3,8 +3,8 @@
     echo '{"protocol": "dynamodb", "endpoints": [...], ...}' | python -m benchmarks.closed_loop
 
 The same connections, parser and greenlets for every target: what differs is the request. Prints one JSON object:
-``{"requests", "sent", "errors", "seconds", "p50_ms", "p99_ms", "cpu_s", "first_error"}``; ``sent``
-counts the warm-up, too.
+``{"requests", "sent", "errors", "seconds", "p50_ms", "p99_ms", "p999_ms", "cpu_s", "first_error"}``;
+``sent`` counts the warm-up, too.
 """
 
 from __future__ import annotations
@@ -116,6 +116,7 @@ class Loop:
             "seconds": self.job.seconds,
             "p50_ms": percentile_ms(self.latency, 0.5),
             "p99_ms": percentile_ms(self.latency, 0.99),
+            "p999_ms": percentile_ms(self.latency, 0.999),
             "cpu_s": time.process_time() - cpu_s[0],
             "first_error": self.first_error,
         }

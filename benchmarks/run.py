@@ -38,7 +38,7 @@ from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from cluster.runtime import RuntimeFailed
 from loadgen.table import Admin
 
-ON_REQUEST = ("histories", "endpoints", "page", "checked")
+ON_REQUEST = ("histories", "endpoints", "page", "checked", "stalls")
 """Parts that take many minutes, and run only if they are named."""
 PARTS = (
     "operations",

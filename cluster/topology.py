@@ -113,9 +113,9 @@ class ArchiveSpec(Block):
         0.5,
         ge=0,
         le=0.5,
-        description="the share of its disk in which a node spools log while the archive is down",
+        description="the share of its disk in which a node keeps log while the archive is down",
     )
-    hold: Bytes = setting(32 << 20, ge=1 << 20, le=48 << 20, description="log kept in memory once the spool is full")
+    hold: Bytes = setting(32 << 20, ge=1 << 20, le=48 << 20, description="log kept beyond that share")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -15,7 +15,7 @@ What each format can hold is pinned in :mod:`cluster.sim.releases`; the manual o
 from __future__ import annotations
 
 OLDEST = 1
-NEWEST = 6
+NEWEST = 7
 
 ACCESS = 4
 """The format from which on there may be users, policies and encrypted tables (:mod:`cluster.core.access`)."""
@@ -70,8 +70,9 @@ EXPORT_FILTERS = 5
 STREAMS = 4
 """The format from which on tables may have streams, and their entries notes (:mod:`cluster.core.streams.records`)."""
 
-SPOOL = 4
-"""The format from which on unarchived log may wait in files of its own (:mod:`cluster.node.archive.spool`)."""
-
 CHANGED_TABLES = 6
 """The format from which on routers are told which tables a version of the map changes. Before, they fetch all again."""
+
+LOG_ON_DISK = 7
+"""The format from which on log that the archive or a stream needs may be on disk only (:mod:`cluster.store.history`).
+An earlier release deletes that. Before, it stays in memory up to a limit, and only the rest goes to disk."""

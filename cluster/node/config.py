@@ -52,10 +52,10 @@ class IdentityConfig(msgspec.Struct, frozen=True):
 class ArchiveConfig(msgspec.Struct, frozen=True):
     """Log archive settings: the upload target for nodes with replicas, or the store that the archive node serves.
 
-    ``hold_bytes``: log that this node keeps beyond its usual tail while the archive cannot take it; after that it is
-    dropped, and the archive has a hole. ``span_ms``: a segment ends with the first entry written so much later than its
-    own first one; the same on every node, since all of them must cut the same segments. ``region`` (by default the
-    cluster's), ``token`` and ``proxy`` are those of a bucket elsewhere.
+    ``hold_bytes``, plus ``spool_share`` of the disk: log that this node keeps beyond its usual tail while the archive
+    cannot take it; after that it is dropped, and the archive has a hole. ``span_ms``: a segment ends with the first
+    entry written so much later than its own first one; the same on every node, since all of them must cut the same
+    segments. ``region`` (by default the cluster's), ``token`` and ``proxy`` are those of a bucket elsewhere.
     """
 
     url: str
@@ -67,7 +67,6 @@ class ArchiveConfig(msgspec.Struct, frozen=True):
     hold_bytes: int = 32 << 20
     span_ms: int = 10_000
     spool_share: float = 0.0
-    """Of the disk, for log that the archive cannot take; ``hold_bytes`` in memory come after that."""
 
     def __repr__(self) -> str:
         return f"Archive(url={self.url!r}, access_key={self.access_key!r}, secret_key=<hidden>)"

@@ -9,7 +9,7 @@ from collections.abc import Callable
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
 MAPPED_BYTES = 2 << 20
 RELEASE_FROM_SHARE = 5 / 8
-"""Of a budget. The rest is for peaks, such as the copy of all retained log with which a log segment begins."""
+"""Of a budget. The rest is for peaks, such as the log between two checkpoints."""
 RELEASE_STEP_SHARE = 1 / 16
 
 
@@ -30,7 +30,7 @@ def release_memory() -> None:
 
 class MemoryWatch:
     """Releases memory only when the budget calls for it, because a full collection stalls the node. Without one,
-    removed replicas, which are cyclic garbage with megabytes of log, would stay for hours."""
+    removed replicas, which are cyclic garbage with their caches, would stay for hours."""
 
     def __init__(
         self, budget_bytes: int, resident_bytes: Callable[[], int], release: Callable[[], None] = release_memory

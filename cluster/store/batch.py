@@ -103,7 +103,7 @@ def seal(
 
 
 def _joined(pieces: list[bytes]) -> Iterator[bytes]:
-    """Join runs of small pieces. The first batch of a segment has tens of megabytes, too many to copy at once."""
+    """Join runs of small pieces. A batch may have tens of megabytes, too many to copy at once."""
     start = size = 0
     for at, piece in enumerate(pieces):
         if size and size + len(piece) > JOINED_BYTES:
@@ -153,9 +153,10 @@ def _front(data: bytes, offset: int, store: int, segment: int, base: int = 0) ->
     return _Front(check, sequence, durable, previous, body_check, n, front_end, offset + used + (-used % ALIGN_BYTES))
 
 
-def parse(data: bytes, offset: int, store: int, segment: int) -> Batch | None:
-    """Parse the log batch at ``offset``; return None if it has no valid header for this store and segment."""
-    front = _front(data, offset, store, segment)
+def parse(data: bytes, offset: int, store: int, segment: int, base: int = 0) -> Batch | None:
+    """Parse the log batch at ``offset``; return None if it has no valid header for this store and segment. ``data`` is
+    the segment's contents from offset ``base`` on."""
+    front = _front(data, offset, store, segment, base)
     if front is None:
         return None
     end, body = front.end, data[front.bodies : front.end]

@@ -20,14 +20,15 @@ earlier chains are void. Its ordinal lies above all earlier ones, so that a chai
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
 from struct import Struct
+from typing import NamedTuple
 
 import google_crc32c
 
-from cluster.store.batch import ALIGN_BYTES, HARD_STATE, Batch, Record, end_of_sound, parse
+from cluster.store.batch import ALIGN_BYTES, Batch, Record, end_of_sound, parse
 from cluster.world import LogDirectory, LogFile
 
 STATE_NAME = "wal-state"
@@ -68,13 +69,13 @@ class LogDamage:
 
 @dataclass(slots=True)
 class SegmentFile:
-    """Metadata of a log segment, including each group's highest slot, which decides when it can be trimmed."""
+    """Metadata of a log segment."""
 
     name: str
     number: int
     first_sequence: int
-    slots: dict[str, int]
-    """Highest slot of each group with records here."""
+    groups: set[str]
+    """Those with records here."""
     bytes: int = 0
 
 
@@ -190,16 +191,34 @@ class _Found:
     number: int
     item: Batch | _Hole
 
+    def is_below(self, sequence: int) -> bool:
+        return isinstance(self.item, Batch) and self.item.sequence < sequence
 
-def recover(directory: LogDirectory, store: int, *, fresh: bool) -> RecoveredLog:
+
+class Retired(NamedTuple):
+    """Segments that are kept only for their decided entries (:mod:`cluster.store.history`). No vote rests on them."""
+
+    names: Collection[str] = ()
+    floor: int = 0
+    """The first batch after them. They are retired before the state file says so."""
+
+
+NONE_RETIRED = Retired()
+
+
+def recover(directory: LogDirectory, store: int, *, fresh: bool, retired: Retired = NONE_RETIRED) -> RecoveredLog:
     """Recover the write-ahead log of ``store``: report damage and truncate torn tails. The result is durable.
 
     ``fresh`` says that this store never ran before; only then may the directory rightly be empty.
     """
-    names = [name for name in directory.list() if segment_number(name) is not None]
+    names = [name for name in directory.list() if segment_number(name) is not None and name not in retired.names]
     state, state_damage = _read_state(directory, store, fresh, bool(names))
-    found = [item for name in names for item in _scan(directory, name, store)]
-    result = _Judge(state, fresh).judge(found)
+    floor = max(int(fresh) if state is None else state.floor, retired.floor)
+    found = []
+    for name in names:
+        # Segments below the floor are left over, and may be many if the list of the retired ones is lost.
+        found += [place for place in _scan(directory, name, store) if not place.is_below(floor)]
+    result = _Judge(state, fresh, floor).judge(found)
     if state_damage is not None:
         result.damage.append(state_damage)
     _settle(directory, names, result)
@@ -285,11 +304,11 @@ def examine(name: str, data: bytes, store: int) -> list[tuple[int, str]]:
 class _Judge:
     """Turns the scanned log batches and holes into the recovered records and a verdict on which groups lost data."""
 
-    def __init__(self, state: LogState | None, fresh: bool) -> None:
+    def __init__(self, state: LogState | None, fresh: bool, floor: int) -> None:
         self._state = state
         self._fresh = fresh
         self._result = RecoveredLog()
-        self._expected = 0
+        self._expected = floor
         """The sequence that should come next; 0 while nothing was read and any may come."""
         self._chained = 0
         """Sequence of the last batch read, whose CRC the next one's ``previous`` must equal."""
@@ -304,7 +323,6 @@ class _Judge:
         batches = [item.item for item in found if isinstance(item.item, Batch)]
         mark = max([self._state.durable if self._state else 0, *(batch.durable for batch in batches)])
         holes: list[_Found] = []
-        self._expected = self._floor()
         for place in found:
             if isinstance(place.item, _Hole):
                 holes.append(place)
@@ -328,11 +346,6 @@ class _Judge:
         self._drop_void()
         return result
 
-    def _floor(self) -> int:
-        if self._state is not None:
-            return self._state.floor
-        return 1 if self._fresh else 0
-
     def _take(self, place: _Found, batch: Batch, mark: int) -> bool:
         """Add one log batch to the recovery result. Return False if the batch is torn, which ends recovery."""
         result = self._result
@@ -349,7 +362,7 @@ class _Judge:
         segment = self._segment(place, batch.sequence)
         for record in batch.records:
             self._follow(record)
-            segment.slots[record.group] = max(record.slot, segment.slots.get(record.group, HARD_STATE))
+            segment.groups.add(record.group)
             if record.body is not None:
                 result.records.append(record)
         segment.bytes = batch.end
@@ -367,8 +380,6 @@ class _Judge:
         if record.begins:
             verdict.broken.discard(record.group)
             self._live[record.group] = len(result.records)
-            for earlier in self._segments.values():
-                earlier.slots.pop(record.group, None)
         elif before is None:
             # First seen in the middle of its chain: trimming explains that, unless something was lost since.
             if verdict.unproven:
@@ -381,7 +392,7 @@ class _Judge:
             self._after_loss.add(record.group)
 
     def _segment(self, place: _Found, sequence: int) -> SegmentFile:
-        return self._segments.setdefault(place.number, SegmentFile(place.file, place.number, sequence, {}))
+        return self._segments.setdefault(place.number, SegmentFile(place.file, place.number, sequence, set()))
 
     def _missing(self, holes: list[_Found], absent: _Hole, first: int, last: int, mark: int) -> bool:
         """Record missing log batches as lost or torn. Return False if they are torn, which ends recovery."""

@@ -4,36 +4,40 @@ How the host uses it::
 
     wal, recovery = Wal.open(world.log, store_id=..., incarnation=..., fresh=..., segment_bytes=..., offload=...)
     ... rebuild every group from recovery.by_group(); quarantine where recovery.quarantined(group) ...
-    wal.restate_with(statements)           # yields (group, record) with each group's hard state
+    wal.restate(group, records)            # for each group: records that restore it by themselves
     world.spawn(wal.keep_marked(world.sleep), "wal-marks")
 
     wal.append(group, slot, record)        # never blocks, costs microseconds; slot HARD_STATE for hard state
     await wal.sync()                       # everything appended so far, by anybody, is durable
     ... only now say that it is ...
-    await wal.trim(keep)                   # after checkpoints
+    await wal.retire(await wal.superseded(groups))     # after restating them in a later segment
 
 Guarantees. Records come back in the order they were appended. :meth:`Wal.sync` returns only after an ``fdatasync`` that
 began after the last append it covers. Concurrent callers share one. A write or sync that fails kills the log for ever:
 every later :meth:`Wal.sync` raises :class:`DiskFailed`, and nothing more becomes durable. What was lost is for the next
 life of the node to find out, which reads the log from the disk.
 
-Records with slot :data:`HARD_STATE` state a group's *hard state* in full (promise, identity...): the last one wins.
-Each new segment begins with such a statement of every group, so a segment is needed only for its log entries.
+A segment is needed for votes until every group has been *restated* in a later one. The host does that group by group,
+each when its log is short, so that a new segment costs nothing. The log remembers the :class:`Place` of each entry,
+by which :mod:`cluster.store.history` finds it after it has left memory.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
-from typing import Any
+from bisect import bisect_left, bisect_right
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from typing import Any, NamedTuple
 
 from cluster.core.probes import probe
 from cluster.store.batch import ENTRY, GROUP_BYTES_MAX, HARD_STATE, seal
 from cluster.store.files import Offload
 from cluster.store.recovery import (
+    NONE_RETIRED,
     STATE_NAME,
     LogState,
     RecoveredLog,
+    Retired,
     SegmentFile,
     encode_state,
     examine,
@@ -47,21 +51,13 @@ MARK_INTERVAL_S = 0.25
 MARK_INTERVALS_MAX = 8
 """Under steady writing the mark is written every so many intervals only: each costs two syncs beside the log's."""
 
-QUICKLY_STATED_BYTES = 2 << 20
-"""A statement up to this size holds nobody up."""
-
 RESERVE = 16
 """A node stops writing when less than this part of its disk is free. That is room for its next life, which states every
 group's hard state once more before older log can go."""
 ROOM_TO_RETURN = 8
 """One that stopped for want of room returns when this part is free, lest it stop again at once."""
 
-Statements = Callable[[], Iterable[tuple[str, bytes]]]
-"""Yields (group, record) stating each group's hard state as of now, everything appended so far included."""
-Keep = Callable[[str], int | None]
-"""The lowest slot of a group that the log must still hold, or None where the group is gone from this node."""
-
-UNTOUCHED = HARD_STATE - 1
+NO_SLOT = 1 << 62
 _pack = ENTRY.pack
 
 
@@ -77,10 +73,23 @@ async def _inline(function: Callable[..., Any], *args: Any) -> Any:
     return function(*args)
 
 
+class Place(NamedTuple):
+    """The batch that holds a group's entries from slot ``first`` up to the ``first`` of its next place."""
+
+    first: int
+    segment: int
+    offset: int
+    length: int
+
+
+def _first_of(place: Place) -> int:
+    return place.first
+
+
 class _Chain:
     """The state of one group's chain: its consecutively numbered records in the write-ahead log."""
 
-    __slots__ = ("begins", "group", "name", "ordinal", "slot_max")
+    __slots__ = ("begins", "group", "is_touched", "name", "ordinal", "places", "slot_min", "stated_in")
 
     def __init__(self, group: str, ordinal: int, *, begins: bool) -> None:
         self.group = group
@@ -88,8 +97,13 @@ class _Chain:
         self.ordinal = ordinal
         self.begins = begins
         """True until the chain's first record is appended."""
-        self.slot_max = UNTOUCHED
-        """Highest slot appended since the last batch was sealed."""
+        self.is_touched = False
+        """Whether it has records that are not written yet."""
+        self.slot_min = NO_SLOT
+        """The lowest slot among those."""
+        self.places: list[Place] = []
+        self.stated_in = 0
+        """The number of the segment from which on its records restore it; 0 before it is restated in this life."""
         if not 0 < len(self.name) <= GROUP_BYTES_MAX:
             raise ValueError(f"a group's name takes 1 to {GROUP_BYTES_MAX} bytes, {group!r} does not")
 
@@ -114,10 +128,8 @@ class Wal:
         self._offload = offload
         self._segment_bytes = segment_bytes
         self._full_at = segment_bytes
-        """The size at which the segment is full: what its statement takes comes on top, or one that outgrew a segment
-        (much log is kept while followers or the archive are away) would begin another with every batch."""
-        self._statements: Statements | None = None
-        self._weigh: Callable[[], int] = lambda: 0
+        """The size at which the segment is full. Statements come on top, or many of them would fill a segment by
+        themselves, and be due again."""
         self._chains = {
             group: _Chain(group, ordinal, begins=False)
             for group, ordinal in recovery.ordinals.items()
@@ -126,10 +138,6 @@ class Wal:
         self._entries: list[bytes] = []
         self._bodies: list[bytes] = []
         self._touched: list[_Chain] = []
-        self._begun: list[str] = []
-        """Groups whose chains began in what is pending."""
-        self._voiding: list[str] = []
-        """Groups whose chains began in what is written; once it is durable, their earlier chains hold no segment."""
         self._appended = 0
         self._durable = 0
         self._sequence = recovery.durable
@@ -147,10 +155,8 @@ class Wal:
         self._number = self._first_ordinal = incarnation << 32
         """The first segment of this life, and what new chains count from: above anything of an earlier life."""
         self._segments = recovery.segments
-        self._restated: tuple[int, int] | None = None
-        """(segment number, append count) of the newest statement of every group's hard state."""
         self._file: LogFile = self._directory.create(segment_name(self._number))
-        self._segments.append(SegmentFile(self._file.name, self._number, self._sequence + 1, {}))
+        self._segments.append(SegmentFile(self._file.name, self._number, self._sequence + 1, set()))
 
     @classmethod
     def open(
@@ -162,6 +168,7 @@ class Wal:
         fresh: bool,
         offload: Offload = _inline,
         segment_bytes: int,
+        retired: Retired = NONE_RETIRED,
     ) -> tuple[Wal, RecoveredLog]:
         """Recover the log and open it for writing, in a new segment; blocks, as nothing else can run before it.
 
@@ -169,7 +176,7 @@ class Wal:
         and every group for which :meth:`RecoveredLog.quarantined` holds must :meth:`begin` anew before its next append.
         Raises :class:`DiskFailed` where the disk refuses writes.
         """
-        recovery = recover(directory, store_id, fresh=fresh)
+        recovery = recover(directory, store_id, fresh=fresh, retired=retired)
         wal = cls(
             directory,
             recovery,
@@ -194,15 +201,14 @@ class Wal:
         if chain is None:
             chain = self._new_chain(group)
         chain.ordinal = ordinal = chain.ordinal + 1
-        if slot > chain.slot_max:
-            if chain.slot_max == UNTOUCHED:
-                self._touched.append(chain)
-            chain.slot_max = slot
+        if not chain.is_touched:
+            chain.is_touched = True
+            self._touched.append(chain)
+        if HARD_STATE < slot < chain.slot_min:
+            chain.slot_min = slot
         name = chain.name
         begins = chain.begins
-        if begins:
-            chain.begins = False
-            self._begun.append(group)
+        chain.begins = False
         self._entries.append(_pack(slot, ordinal, len(record), begins, len(name)) + name)
         self._bodies.append(record)
         self._appended = appended = self._appended + 1
@@ -218,6 +224,11 @@ class Wal:
             self._chains[group] = _Chain(group, self._first_ordinal, begins=True)
         else:
             chain.begins = True
+
+    def resume(self, group: str) -> None:
+        """Let records be appended for a name on which no vote rests, even if some of its earlier ones are lost."""
+        if group not in self._chains:
+            self.begin(group)
 
     def _new_chain(self, group: str) -> _Chain:
         if self._verdict.quarantined(group):
@@ -270,15 +281,13 @@ class Wal:
         """Run one group commit: write the pending records, sync the log, and wake the waiting callers."""
         self._flying = True
         try:
-            if self._file.size >= self._full_at and self._worth_rolling():
+            if self._file.size >= self._full_at:
                 await self._roll()
             covered, sequence = self._write()
             await self._file.sync()
             self._durable = covered
             self._synced = sequence
             self._unmarked.set()
-            if self._voiding:
-                self._void_earlier_chains()
         except asyncio.CancelledError:
             raise  # written but not synced: the next flight syncs it; the file itself remembers a failure
         except BaseException as error:
@@ -292,11 +301,11 @@ class Wal:
     def _write(self) -> tuple[int, int]:
         """Encode the pending records as one batch and write it to the log file, without syncing."""
         if self._entries:
-            sequence = self._sequence + 1
+            sequence, offset = self._sequence + 1, self._file.size
             pieces, zeros, check = seal(
                 self._store,
                 self._number,
-                self._file.size,
+                offset,
                 sequence,
                 self._synced,
                 self._check,
@@ -310,24 +319,33 @@ class Wal:
             self._check = check
             self._entries.clear()
             self._bodies.clear()
-            segment = self._segments[-1]
-            segment.bytes = self._file.size
-            slots = segment.slots
-            for chain in self._touched:
-                if chain.slot_max >= slots.get(chain.group, HARD_STATE):
-                    slots[chain.group] = chain.slot_max
-                chain.slot_max = UNTOUCHED
-            self._touched.clear()
-            self._voiding += self._begun
-            self._begun.clear()
+            self._note_batch(offset)
         return self._appended, self._sequence
 
-    def _void_earlier_chains(self) -> None:
-        """Release a group's hold on older log segments once its new record chain, which supersedes them, is durable."""
-        for group in self._voiding:
-            for segment in self._segments[:-1]:
-                segment.slots.pop(group, None)
-        self._voiding.clear()
+    def _note_batch(self, offset: int) -> None:
+        """Record where the pending records were written."""
+        segment = self._segments[-1]
+        segment.bytes = end = self._file.size
+        for chain in self._touched:
+            chain.is_touched = False
+            segment.groups.add(chain.group)
+            if chain.slot_min == NO_SLOT:
+                continue
+            places = chain.places
+            while places and places[-1].first >= chain.slot_min:  # an entry replaces those from its slot on
+                places.pop()
+            places.append(Place(chain.slot_min, segment.number, offset, end - offset))
+            chain.slot_min = NO_SLOT
+        self._touched.clear()
+
+    def take_places(self, group: str, first: int, last: int) -> list[Place]:
+        """Where a group's durable entries ``first .. last`` are. Those up to ``last`` cannot be asked for again."""
+        places = self._chains[group].places
+        begin, end = bisect_right(places, first, key=_first_of) - 1, bisect_right(places, last, key=_first_of)
+        assert begin >= 0, f"slot {first} of {group} was not written in this life"
+        taken = [places[begin]._replace(first=first), *places[begin + 1 : end]]
+        del places[: end - 1]  # the last may hold later entries, too
+        return taken
 
     def _wake(self) -> None:
         """Wake the waiters whose records are durable (all, if the log failed), plus one to run the next sync."""
@@ -354,32 +372,22 @@ class Wal:
 
     # --- segments ---
 
-    def restate_with(self, statements: Statements, weigh: Callable[[], int] = lambda: 0) -> None:
-        """Set the callback that yields every group's hard state, and append that state to the log now, so that older
-        segments can be trimmed. ``weigh`` estimates the size of that state in bytes."""
-        self._statements, self._weigh = statements, weigh
-        self._restate()
+    def restate(self, group: str, records: Iterable[tuple[int, bytes]]) -> int:
+        """Append (slot, record) pairs that restore a group without any earlier record. Returns their size."""
+        size = 0
+        for slot, record in records:
+            self.append(group, slot, record)
+            size += len(record)
+        self._chains[group].stated_in = self._number
+        self._full_at += size
+        return size
 
-    def _worth_rolling(self) -> bool:
-        """Whether to start a new log segment now. It is postponed if most of the current one would be rewritten at
-        once, which would stall the node when it is busiest: while log replicas copy a long log."""
-        held = self._weigh()
-        if held > max(QUICKLY_STATED_BYTES, self._file.size // 2):
-            self._full_at = self._segment_bytes + held
-        return self._file.size >= self._full_at
-
-    def _restate(self) -> None:
-        if self._statements is None:
-            return
-        stated = 0
-        for group, record in list(self._statements()):
-            self.append(group, HARD_STATE, record)
-            stated += len(record)
-        self._full_at = self._segment_bytes + stated
-        self._restated = (self._number, self._appended)
+    def segments_behind(self, group: str) -> int:
+        """How many segments have been begun since a group was restated."""
+        return self._number - self._chains[group].stated_in
 
     async def _roll(self) -> None:
-        """Start a new log segment, which begins with the pending records and every group's hard state.
+        """Start a new log segment, which begins with the pending records.
 
         Whatever was written to the old one is synced first, so that a torn tail can only be in the last segment.
         """
@@ -390,12 +398,11 @@ class Wal:
         file = await self._offload(self._directory.create, segment_name(number))
         self._file.close()
         self._file = file
-        self._segments.append(SegmentFile(file.name, number, self._sequence + 1, {}))
-        self._restate()
+        self._segments.append(SegmentFile(file.name, number, self._sequence + 1, set()))
+        self._full_at = self._segment_bytes
 
-    async def renew(self) -> int:
-        """Write all in-memory state to a new log segment and delete the older ones; return how many were deleted. This
-        repairs a segment that was damaged on disk while the running process still has its contents."""
+    async def roll(self) -> None:
+        """Start a new segment now, so that the others can be retired."""
         while self._flying:
             await self._wait(self._appended + 1)  # to be the next to fly
         if self._failure is not None:
@@ -409,13 +416,9 @@ class Wal:
         finally:
             self._flying = False
             self._wake()
-        await self.sync()
-        return await self.trim(lambda group: None)
 
     async def examine(self, segment: SegmentFile) -> list[tuple[int, str]]:
         """Re-read a log segment from disk, bypassing the cache; return (offset, reason) for each corrupt place."""
-        if segment not in self._segments:
-            return []
         wrong: list[tuple[int, str]] = await self._offload(self._examine, segment.name, segment.bytes)
         return wrong
 
@@ -423,7 +426,7 @@ class Wal:
         try:
             file = self._directory.open(name)
         except FileNotFoundError:
-            return []  # trimmed meanwhile
+            return []  # deleted meanwhile
         try:
             file.drop_cache()
             sound = sound_bytes(file, size, self._store)
@@ -437,47 +440,42 @@ class Wal:
         return examine(name, data, self._store) or [(sound, "what was read first was not sound, what was read then is")]
 
     def segments(self) -> list[SegmentFile]:
-        """Return the retained log segments, oldest first and the active one last. They show what prevents trimming."""
+        """The segments on which votes may rest, oldest first and the active one last."""
         return list(self._segments)
 
-    async def trim(self, keep: Keep) -> int:
-        """Delete the oldest log segments that are no longer needed; return how many were deleted.
+    async def superseded(self, groups: Iterable[str]) -> list[SegmentFile]:
+        """The oldest segments, which none of the node's ``groups`` needs any more for its votes."""
+        needed = min((self._chains[group].stated_in for group in groups), default=self._number)
+        await self.sync()  # the statements, and the end of any group that is not among these
+        return [segment for segment in self._segments if segment.number < needed]
 
-        A segment goes when every group's entries in it lie below ``keep(group)``, and a later segment durably states
-        every group's hard state.
-        """
-        count = 0
-        restated = self._restated
-        if restated is None or restated[1] > self._durable:
-            return 0
-        for segment in self._segments[:-1]:
-            if segment.number >= restated[0] or any(
-                slot > HARD_STATE and (lowest := keep(group)) is not None and lowest <= slot
-                for group, slot in segment.slots.items()
-            ):
-                break
-            count += 1
-        if count:
-            going = self._segments[:count]
-            del self._segments[:count]
-            await self.mark()
-            try:
-                for segment in going:
+    def sequence_after(self, segment: SegmentFile) -> int:
+        return self._segments[self._segments.index(segment) + 1].first_sequence
+
+    async def retire(self, segments: Sequence[SegmentFile], kept: Collection[int] = ()) -> None:
+        """Take superseded segments out of the log, and delete them unless their numbers are ``kept``."""
+        if not segments:
+            return
+        del self._segments[: len(segments)]
+        await self.mark()
+        try:
+            for segment in segments:
+                if segment.number not in kept:
                     await self._offload(self._directory.remove, segment.name)
-            except DiskFailed as error:
-                self._die(error)
-                raise
-            self._forget_ended_chains()
-        return count
+        except DiskFailed as error:
+            self._die(error)
+            raise
+        self._forget_retired()
 
-    def _forget_ended_chains(self) -> None:
+    def _forget_retired(self) -> None:
         """Each log replica has a chain of its own, so faults would add to them without end."""
-        written = {group for segment in self._segments for group in segment.slots}
-        self._chains = {
-            group: chain
-            for group, chain in self._chains.items()
-            if group in written or chain.begins or chain.slot_max != UNTOUCHED
-        }
+        written = {group for segment in self._segments for group in segment.groups}
+        oldest = self._segments[0].number
+        for group, chain in list(self._chains.items()):
+            if group in written or chain.begins or chain.is_touched:
+                del chain.places[: bisect_left(chain.places, oldest, key=lambda place: place.segment)]
+            else:
+                del self._chains[group]
 
     # --- durable marks ---
 

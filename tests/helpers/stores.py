@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from random import Random
 from typing import Any
 
+from cluster.store.batch import HARD_STATE
 from cluster.store.memory import MemoryDisk
 from cluster.store.recovery import RecoveredLog
 from cluster.store.wal import Wal
@@ -56,6 +57,15 @@ class Node:
             fresh=self.incarnation == 1,
             segment_bytes=self.segment_bytes,
         )
+
+
+async def restate(wal: Wal, *groups: str) -> int:
+    """State the groups anew, and delete the segments before that. Returns their number."""
+    for group in groups:
+        wal.restate(group, [(HARD_STATE, f"all of {group}".encode())])
+    superseded = await wal.superseded(groups)
+    await wal.retire(superseded)
+    return len(superseded)
 
 
 def run(main: Coroutine[Any, Any, Any]) -> Any:

@@ -482,7 +482,7 @@ def test_a_restore_does_not_outrun_the_archive(monkeypatch: pytest.MonkeyPatch) 
     async def slowly(archiver: Archiver, lane: Any, *given: Any) -> None:
         await archiver._world.sleep(0.2)
         if lane.replica.spec.table:
-            ahead.append(lane.replica.retention.bytes_after(lane.tip.last))
+            ahead.append(lane.replica.log.retention.bytes_after(lane.tip.last))
         await put(archiver, lane, *given)
 
     with db.sim:

@@ -7,14 +7,16 @@ from math import inf
 from typing import Final
 
 CACHE_SHARE: Final = 1 / 8
-TAIL_SHARE: Final = 1 / 8
+LOG_SHARE: Final = 1 / 16
 SNAPSHOT_SHARE: Final = 1 / 4
 PAGE_SHARE: Final = 1 / 8
-"""Of the node's budget: for row caches, the tails of logs, log that is held for snapshots, and SQLite's page caches."""
+"""Of the node's budget: for row caches, the newest log, old rows that snapshots preserve, and SQLite's caches."""
 BACKLOG_SHARE: Final = 1 / 8
 """For sealed memtables that wait for their B-trees. Beyond it, the replicas with the most take no more writes."""
 UNCHECKPOINTED_SHARE: Final = 1 / 16
 """Log stays in memory until a checkpoint, so this much written to B-trees starts one ahead of its time."""
+TAIL_SHARE: Final = 1 / 4
+"""The size of the tails of all logs together. They are on disk, and take none of the budget."""
 
 
 def fair_limit(sizes: Iterable[int], budget: float) -> float:

@@ -1,12 +1,12 @@
-"""How much of its log a replica keeps in memory: a tail for followers that lag, and what named holds need.
+"""How much of its log a replica keeps: a tail for followers that lag, and what named holds need.
 
 ========  ==========================================================================================================
-archive   log that is neither archived nor spooled
+archive   log that is not archived yet
 stream    without an archive, the log is the only copy of a table's stream
 snapshot  the log after a snapshot that a member is copying; without it, one copy would follow another under load
 ========  ==========================================================================================================
 
-Each hold has a size limit, beyond which the log is trimmed all the same.
+All but the newest entries are on disk only. A hold may have a size limit, beyond which the log is trimmed all the same.
 """
 
 from __future__ import annotations
@@ -24,7 +24,9 @@ class Hold(NamedTuple):
     """Keeps the log after ``slot``, up to ``bytes_max`` beyond the tail."""
 
     slot: int
-    bytes_max: int
+    bytes_max: float
+    in_memory_bytes: int = 0
+    """The part that stays in memory while the node may return to a release that reads no log from disk."""
 
 
 class LogRetention:
@@ -54,7 +56,7 @@ class LogRetention:
         self._open = (0, 0)
 
     def limit_tail(self, allowed_bytes: float) -> None:
-        """Keep a shorter tail than usual, because the node's replicas together exceed its memory budget."""
+        """Keep a shorter tail than usual, because the node's replicas together exceed its budget."""
         self._allowed, self.recent_bytes = allowed_bytes, 0
         if self._open[1] > allowed_bytes:
             self._close_step()

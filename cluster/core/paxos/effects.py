@@ -43,6 +43,7 @@ class Effects:
     ``changed``    role, leader, ballot or configuration changed since the last take.
     ``needs_snapshot``  members whose next entry was trimmed here: send them the state, see
     :meth:`Group.snapshot_point`.
+    ``needs_log``  members whose next entry, at that slot, is on disk only: read it, and call :meth:`Group.supply`.
     ``missing_log``  log that only the archive still has: read it, and give it to :meth:`Group.fill`.
     ``missing``    members whose node said that it does not have them: they must be replaced under a new id.
     """
@@ -53,6 +54,7 @@ class Effects:
     wake_at: float | None = None
     changed: bool = False
     needs_snapshot: tuple[Member, ...] = ()
+    needs_log: tuple[tuple[int, int], ...] = ()
     missing: tuple[Member, ...] = ()
     missing_log: MissingLog | None = None
 

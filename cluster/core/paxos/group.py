@@ -243,6 +243,15 @@ class Group:
         more)."""
         replication.trim(self._state, slot)
 
+    def keep_from(self, slot: int) -> None:
+        """Say that the driver can read the trimmed entries from ``slot`` on, and knows the ballot of the one before."""
+        self._state.kept_from = slot
+
+    def supply(self, replica: int, prev_ballot: Ballot, entries: Sequence[Entry], now: float) -> None:
+        """Answer ``needs_log`` with as many decided entries as fit in a message. If they cannot be read, call
+        :meth:`keep_from` and supply none."""
+        sending.supply(self._state, replica, prev_ballot, entries, now)
+
     def take(self) -> Effects:
         """Collect the effects (writes, messages, commits) produced since the last call, as of the last ``now``."""
         sending.flush(self._state)
@@ -328,7 +337,7 @@ class Group:
 
     @property
     def first_slot(self) -> int:
-        """The first slot still in the log; everything below was trimmed."""
+        """The first slot still in memory; everything below was trimmed."""
         return self._state.log.base_slot + 1
 
     def held_bytes(self) -> int:
@@ -379,7 +388,7 @@ class Group:
         return slot, log.config_at(slot), log.ballot_at(slot)
 
     def hard_state(self) -> list[Record]:
-        """Records that alone restore this member: what a driver writes at the head of a new log file before it drops
+        """Records that alone restore this member: what a driver writes to a new log file before it drops
         old ones. Includes records of takes not yet made, so persist those after it as usual."""
         state = self._state
         log = state.log

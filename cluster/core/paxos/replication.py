@@ -146,7 +146,7 @@ def _advance(state: PaxosState, leading: Leading, progress: MemberProgress, matc
     progress.next = max(progress.next, matched + 1)
     while progress.in_flight and progress.in_flight[0][0] <= matched:
         progress.in_flight_bytes -= progress.in_flight.popleft()[1]
-    if matched >= state.log.base_slot:
+    if state.can_send_from(matched + 1):
         state.behind.pop(progress.member.replica, None)
     leading.acked[progress.member.replica] = matched
     if matched > state.commit:

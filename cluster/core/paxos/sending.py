@@ -11,10 +11,12 @@ commit position or the lease.
 
 from __future__ import annotations
 
-from cluster.core.paxos.ballot import NO_BALLOT
+from collections.abc import Sequence
+
+from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.effects import Send
 from cluster.core.paxos.log import weight
-from cluster.core.paxos.messages import Accept, AcceptReply, Decided
+from cluster.core.paxos.messages import Accept, AcceptReply, Decided, Entry
 from cluster.core.paxos.state import Leading, MemberProgress, PaxosState
 
 
@@ -111,18 +113,15 @@ def _send_to(
     """Send a follower its pending entries, heartbeat or commit notice. Identical messages share one object."""
     log, options = state.log, state.options
     replica = progress.member.replica
-    if progress.next <= log.base_slot:
+    if not state.can_send_from(progress.next):
         state.behind[replica] = progress.member
         progress.rewind(log.last_slot + 1)  # only a snapshot helps; its AcceptReply, or its need, gets us going again
     helpless = replica in state.behind
     while progress.next <= log.last_slot and progress.in_flight_bytes < options.window_bytes and not helpless:
-        message = _accept(state, progress, shared, with_entries=True)
-        size = weight(message.entries)
-        progress.next += len(message.entries)
-        progress.in_flight.append((progress.next - 1, size))
-        progress.in_flight_bytes += size
-        progress.poke = False
-        state.sends.append(Send(progress.member, message, 0))
+        if progress.next <= log.base_slot:
+            _ask_driver(state, progress)
+            break
+        _send_entries(state, progress, _accept(state, progress, shared, with_entries=True))
     if progress.poke:
         progress.poke = False
         state.sends.append(Send(progress.member, _accept(state, progress, shared, with_entries=False), 0))
@@ -135,18 +134,51 @@ def _send_to(
     progress.tell = False
 
 
+def _send_entries(state: PaxosState, progress: MemberProgress, message: Accept) -> None:
+    size = weight(message.entries)
+    progress.next += len(message.entries)
+    progress.in_flight.append((progress.next - 1, size))
+    progress.in_flight_bytes += size
+    progress.poke = False
+    state.sends.append(Send(progress.member, message, 0))
+
+
+def _ask_driver(state: PaxosState, progress: MemberProgress) -> None:
+    if not progress.is_being_read:
+        progress.is_being_read = True
+        state.needs_log[progress.member.replica] = progress.next
+
+
+def supply(state: PaxosState, replica: int, prev_ballot: Ballot, entries: Sequence[Entry], now: float) -> None:
+    """Send trimmed entries that the driver has read. See :meth:`cluster.core.paxos.group.Group.supply`."""
+    state.now = now
+    progress = state.leading.progress.get(replica) if state.leading is not None else None
+    if progress is None:
+        return
+    progress.is_being_read = False
+    if not entries or entries[0].slot != progress.next:
+        return
+    progress.sent_commit, epoch = state.commit, _epoch_for(state, progress)
+    prev = progress.next - 1
+    message = Accept(state.promised, state.leases.node, prev, prev_ballot, tuple(entries), state.commit, epoch)
+    _send_entries(state, progress, message)
+
+
+def _epoch_for(state: PaxosState, progress: MemberProgress) -> int:
+    """The support epoch in which a member is asked to confirm the lease; 0 if it is not."""
+    granted = state.leases.granted(progress.member.node, state.now) if progress.unconfirmed else None
+    return granted.epoch if granted is not None else 0
+
+
 def _accept(
     state: PaxosState, progress: MemberProgress, shared: dict[tuple[int, int], Accept], *, with_entries: bool
 ) -> Accept:
-    epoch = 0
-    if progress.unconfirmed:
-        granted = state.leases.granted(progress.member.node, state.now)
-        epoch = granted.epoch if granted is not None else 0
+    epoch = _epoch_for(state, progress) if progress.unconfirmed else 0
     progress.sent_commit = state.commit
     key = (progress.next if with_entries else -progress.next, epoch)
     message = shared.get(key)
     if message is None:
-        prev = progress.next - 1
+        prev = max(progress.next - 1, state.log.base_slot)  # a member that lacks it says what it needs
         entries = state.log.chunk(progress.next, state.options.message_bytes) if with_entries else ()
         prev_ballot = state.log.ballot_at(prev)
         message = Accept(state.promised, state.leases.node, prev, prev_ballot, entries, state.commit, epoch)

@@ -207,6 +207,8 @@ class MemberProgress:
     """Whether it is to be told of the commit, if nothing else that tells it goes out."""
     confirmed: tuple[int, int] = (0, 0)
     unconfirmed: bool = True
+    is_being_read: bool = False
+    """Whether the driver has been asked for its next entries."""
 
     def rewind(self, slot: int) -> None:
         """Send from ``slot`` again; what is under way is taken as lost."""
@@ -271,6 +273,9 @@ class PaxosState:
     wake_told: float | None = None
     missing: dict[int, Member] = field(default_factory=dict)
     behind: dict[int, Member] = field(default_factory=dict)
+    needs_log: dict[int, int] = field(default_factory=dict)
+    kept_from: int | None = None
+    """The driver can read trimmed entries from this slot on."""
     # As acceptor and follower.
     amnesiac: bool = False
     votes: bool = False
@@ -354,6 +359,10 @@ class PaxosState:
         if self.quorum_cache is None or self.quorum_cache.config is not config:
             self.quorum_cache = Quorum(config)
         return self.quorum_cache
+
+    def can_send_from(self, slot: int) -> bool:
+        """Whether the log from a slot on is in memory or on disk."""
+        return slot > self.log.base_slot or (self.kept_from is not None and slot >= self.kept_from)
 
     def member(self, replica: int) -> Member:
         """Where a replica lives, as well as is known."""
@@ -443,6 +452,7 @@ class PaxosState:
         self.reply_need = self.reply_epoch = 0
         self.missing.clear()
         self.behind.clear()
+        self.needs_log.clear()
         self.changed = True
 
     def append(self, leading: Leading, values: Sequence[tuple[int, bytes]]) -> int:
@@ -488,7 +498,7 @@ class PaxosState:
     @property
     def gathered(self) -> bool:
         """Whether any effects are pending for the driver, even if only a new wake-up time."""
-        if self.persist or self.sends or self.changed or self.missing or self.behind:
+        if self.persist or self.sends or self.changed or self.missing or self.behind or self.needs_log:
             return True
         return self.emitted < min(self.commit, self.stable_slot) or self._wake_at() != self.wake_told
 
@@ -507,6 +517,8 @@ class PaxosState:
             effects.missing = tuple(self.missing.values())
         if self.behind:
             effects.needs_snapshot = tuple(self.behind.values())
+        if self.needs_log:
+            effects.needs_log, self.needs_log = tuple(self.needs_log.items()), {}
         if self.sought is not None:
             effects.missing_log = self.missing_log
         self.persist, self.sends, self.changed = [], [], False

@@ -4,14 +4,13 @@ The leader's replica uploads each segment as soon as it is whole; a follower doe
 while. Whoever finds a segment there already compares it with its own log: everybody the manifest, one of them (the
 *second agent*) the whole segment, downloaded. What is compared is what was decided: positions and payloads.
 
-While the store is away, log goes to the node's :mod:`.spool`. Once that is full, it is kept in memory up
-to a stated limit (``hold_bytes`` of the node, shared by the replicas that need it). All of it is archived when the
-store returns. Beyond the limit it is let go of, and the archive has a hole (:mod:`cluster.node.archive.holes`).
+While the store is away, the log is held on disk, up to a limit that the node's replicas share. All of it is archived
+when the store returns. Beyond the limit it is dropped, and the archive has a hole (:mod:`cluster.node.archive.holes`).
 
 The store may also fail for some groups only. A group whose request failed is retried by a task of its own, so that the
 others need not wait for its timeouts.
 
-Nothing here is on the way of a write: the agent looks at the log once a second, in memory.
+Nothing here is on the way of a write: the agent looks at the log once a second.
 """
 
 from __future__ import annotations
@@ -22,7 +21,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cluster.core import archive
 from cluster.core.archive import Damaged, Manifest
-from cluster.core.formats import SPOOL
 from cluster.core.partition import entry_kinds
 from cluster.core.partition.retention import Hold
 from cluster.core.paxos.errors import Busy, NotLeader
@@ -57,6 +55,8 @@ PATIENCE_STEP_S = 3.0
 """How long followers leave a whole segment to the leader; the next follower waits longer by the step."""
 DISAGREE_RETRY_S = 30.0
 ENTRIES_PER_LOOK = 4096
+FETCH_BYTES = 2 * archive.SEGMENT_BYTES
+"""Of records, which are larger than their entries are in a segment."""
 SEGMENTS_PER_STEP = 4
 
 
@@ -86,16 +86,16 @@ class Archiver:
         self._world = host.world
         self._store = store
         self._hold_bytes = config.hold_bytes
+        self._disk_share, self._disk_bytes = config.spool_share, 0
         self._span_ms = config.span_ms
         self._lanes: dict[str, ArchiveLane] = {}
         self._pending = host.activity.subscribe()
         self._failing: dict[str, _Failure] = {}
         """The groups that :meth:`_retry` works on, in the order of their next attempts."""
         self._wake = asyncio.Event()
-        self.spool = Spool(host.world, config.spool_share)
-        self._spooling: dict[str, None] = {}
+        self.spool = Spool(host.world)
         self._holding: set[str] = set()
-        """Groups that keep log beyond their tails for the archive. Idle ones get no share of that memory."""
+        """Groups that keep log beyond their tails for the archive. Idle ones get no share of the limit."""
         host.on_gone.append(self._holding.discard)
         self.holes = Holes(host, store, self._lanes)
         MissingLogReader(host, store)
@@ -108,6 +108,7 @@ class Archiver:
 
     def start(self) -> None:
         self.spool.open()
+        self._disk_bytes = int(self._disk_share * self._world.log.space().size)
         self._world.spawn(self._run(), "archiver")
 
     def status(self) -> dict[str, int]:
@@ -115,38 +116,17 @@ class Archiver:
         return {name: lane.tip.last if lane.tip else -1 for name, lane in sorted(self._lanes.items())}
 
     def trim(self, replica: Replica, checkpoint: int) -> None:
-        """Trim a replica's log below ``checkpoint`` as far as it is archived, spooled or over the memory limit."""
-        group = replica.spec.group
-        first, last = max(self._saved(replica) + 1, replica.group.first_slot), replica.retention.trimmable(checkpoint)
-        if first > last or not self.spool.share or self._host.format < SPOOL:
-            self._let_go(replica, checkpoint)
-        elif group not in self._spooling:
-            self._spooling[group] = None
-            self._world.spawn(self._spool(replica, replica.group.decided(first, last), checkpoint), "spool")
-
-    async def _spool(self, replica: Replica, entries: list[Entry], checkpoint: int) -> None:
-        tree = replica.tree
-        await self.spool.keep(replica.spec.group, entries)
-        del self._spooling[replica.spec.group]
-        if self.spool.last(replica.spec.group) >= entries[-1].slot:
-            checkpoint = entries[-1].slot  # what left the tail meanwhile goes to the spool next time
-        if replica.tree is tree and not (replica.closed or replica.damaged):  # else the checkpoint is gone
-            self._let_go(replica, checkpoint)
-
-    def _saved(self, replica: Replica) -> int:
-        """The last slot of a replica's log that the archiver no longer needs: archived or spooled to disk."""
+        """Trim a replica's log below ``checkpoint`` as far as it is archived, or over the limit."""
         lane = self._lanes.get(replica.spec.group)
         tip = lane.tip if lane is not None and lane.replica is replica else None
-        return max(tip.last if tip is not None else replica.group.first_slot - 1, self.spool.last(replica.spec.group))
-
-    def _let_go(self, replica: Replica, checkpoint: int) -> None:
-        lane, archived = self._lanes.get(replica.spec.group), self._saved(replica)
-        if replica.retention.trimmable(checkpoint) > archived:
+        archived = tip.last if tip is not None else replica.log.first_slot - 1
+        if replica.log.retention.trimmable(checkpoint) > archived:
             self._holding.add(replica.spec.group)
         else:
             self._holding.discard(replica.spec.group)
-        share = self._hold_bytes // max(1, len(self._holding))
-        gone = replica.trim_below(checkpoint, Hold(archived, share))
+        holders = max(1, len(self._holding))
+        share = (self._hold_bytes + self._disk_bytes) // holders
+        gone = replica.log.trim(checkpoint, [Hold(archived, share, self._hold_bytes // holders)])
         if gone > archived and (lane is None or lane.limit_told != archived):
             if lane is not None:
                 lane.limit_told = archived
@@ -254,7 +234,7 @@ class Archiver:
             lane.lacking_since = None
             segment = self._cut(lane)
             if segment is None:
-                lane.spooled = []
+                lane.fetched = []
                 self._end_idle(lane)
                 return
             if early or not await self._settle(lane, segment):
@@ -271,22 +251,20 @@ class Archiver:
         return (await parent.tip()).last < birth.slot
 
     async def _at_hand(self, lane: ArchiveLane) -> bool:
-        """Whether the next segment begins in the replica's log, or could be fetched from the spool."""
-        replica = lane.replica
-        if lane.spooled or lane.cutter.first >= replica.group.first_slot:
+        """Whether the next segment begins in memory, or could be fetched from disk."""
+        replica, cutter = lane.replica, lane.cutter
+        if lane.fetched or cutter.first >= replica.group.first_slot:
             return True
-        first_slot = replica.group.first_slot
-        entries = await self.spool.read(replica.spec.group, lane.cutter.first, archive.SEGMENT_BYTES)
-        if replica.group.first_slot != first_slot:
-            return await self._at_hand(lane)  # more went to the spool meanwhile
-        if not entries:
+        entries = await self.spool.read(replica.spec.group, cutter.first, archive.SEGMENT_BYTES)
+        entries += await replica.log.read(cutter.first + len(entries), archive.SEGMENT_SLOTS + 1, FETCH_BYTES)
+        if lane.cutter is not cutter:
+            return await self._at_hand(lane)
+        after = cutter.first + len(entries)
+        if not entries or (lane.whole is not None and lane.whole.last >= after):
             return False
-        after = entries[-1].slot + 1
-        if replica.group.first_slot <= after <= replica.applied + 1:
-            entries += self._entries(replica, after, min(replica.applied, after + archive.SEGMENT_SLOTS))
-        elif lane.cutter.next >= after and (lane.whole is None or lane.whole.last >= after):
+        if lane.whole is None and cutter.next >= after and after < replica.log.first_slot:
             return False  # the segment's end is nowhere
-        lane.spooled = entries
+        lane.fetched = entries
         return True
 
     def _end_idle(self, lane: ArchiveLane) -> None:
@@ -311,8 +289,8 @@ class Archiver:
         """The next whole segment of this replica's log, if it is there."""
         if lane.whole is not None:
             return lane.whole
-        replica, cutter = lane.replica, lane.cutter
-        last = min(lane.spooled[-1].slot if lane.spooled else replica.applied, cutter.next + ENTRIES_PER_LOOK - 1)
+        cutter = lane.cutter
+        last = min(self._last_at_hand(lane), cutter.next + ENTRIES_PER_LOOK - 1)
         if last < cutter.next:
             return None
         for entry in self._stretch(lane, cutter.next, last):
@@ -327,10 +305,13 @@ class Archiver:
                 return lane.whole
         return None
 
+    def _last_at_hand(self, lane: ArchiveLane) -> int:
+        return lane.fetched[-1].slot if lane.fetched else lane.replica.applied
+
     def _stretch(self, lane: ArchiveLane, first: int, last: int) -> list[Entry]:
-        if not lane.spooled:
+        if not lane.fetched:
             return self._entries(lane.replica, first, last)
-        return lane.spooled[first - lane.spooled[0].slot : last + 1 - lane.spooled[0].slot]
+        return lane.fetched[first - lane.fetched[0].slot : last + 1 - lane.fetched[0].slot]
 
     @probe("segment-read")
     def _entries(self, replica: Replica, first: int, last: int) -> list[Entry]:
@@ -362,7 +343,7 @@ class Archiver:
 
     def _gone(self, lane: ArchiveLane, segment: Segment) -> bool:
         """Whether a pending segment is obsolete because the log was trimmed or the archive advanced meanwhile."""
-        return lane.whole is not segment or (not lane.spooled and segment.first < lane.replica.group.first_slot)
+        return lane.whole is not segment or (not lane.fetched and segment.first < lane.replica.group.first_slot)
 
     def _may_upload(self, lane: ArchiveLane, segment: Segment) -> bool:
         """Whether this replica may upload a segment: the leader at once, followers after staggered delays. A follower
@@ -492,15 +473,15 @@ class Archiver:
         """Rebuild a segment from the local log, chained to its predecessor in the archive, and upload it."""
         replica, place = lane.replica, lane.place
         tip = await lane.reader.tip(below=first)
-        if tip.last + 1 != first or first < replica.group.first_slot:
-            raise RpcError("not-here", f"slot {first} is not in the log any more, which begins at "
-                           f"{replica.group.first_slot}")  # fmt: skip
         again = ArchiveLane(replica, lane.reader, self._span_ms)
         again.move(tip)
+        if tip.last + 1 != first or not await self._at_hand(again):
+            begins = replica.log.first_slot
+            raise RpcError("not-here", f"slot {first} is not in the log any more, which begins at {begins}")
         while (segment := self._cut(again)) is None:
-            if again.cutter.next > replica.applied:
+            if again.cutter.next > self._last_at_hand(again):
                 raise RpcError("not-here", f"the segment at slot {first} is not whole here")
-        entries = self._entries(replica, segment.first, segment.last)
+        entries = self._stretch(again, segment.first, segment.last)
         manifest, data = await self._seal(again, segment, entries)
         held = await self._store.get(archive.manifest_name(place, first))
         if held is not None and archive.is_other(held, manifest):

@@ -32,7 +32,7 @@ class ArchiveLane:
 
     __slots__ = (
         *("cutter", "ended_ms", "lacking_since", "leads", "limit_told", "looked_at", "not_before", "place", "replica"),
-        *("ended_for_peers", "open_since", "reader", "spooled", "stands_in_for", "tip", "whole"),
+        *("ended_for_peers", "open_since", "reader", "fetched", "stands_in_for", "tip", "whole"),
     )
 
     def __init__(self, replica: Replica, reader: ChainReader, span_ms: int) -> None:
@@ -43,8 +43,8 @@ class ArchiveLane:
         self.cutter = Cutter(1, span_ms)
         self.ended_ms = 0
         self.whole: Segment | None = None
-        self.spooled: list[Entry] = []
-        """Where the next segment begins in the spool: its entries, and some more."""
+        self.fetched: list[Entry] = []
+        """Where the next segment begins on disk: its entries, and some more."""
         self.open_since: float | None = None
         """When the segment that is being cut was first seen with a write in it."""
         self.not_before = 0.0
@@ -65,7 +65,7 @@ class ArchiveLane:
         if self.tip == archive.ORIGIN and replica.leading:  # it has yet to begin the first segment
             return False
         known = self.replica is replica and self.tip is not None and self.whole is None and not cutter.begun_ms
-        return known and replica.applied < cutter.next and replica.group.first_slot <= cutter.first
+        return known and replica.applied < cutter.next and replica.log.first_slot <= cutter.first
 
     def move(self, tip: Tip) -> None:
         """Record that the archive ends at ``tip``, and start the next segment after it."""
@@ -73,7 +73,7 @@ class ArchiveLane:
         self.cutter = Cutter(tip.last + 1, self.cutter.span_ms)
         self.ended_ms = 0
         self.whole = None
-        self.spooled = []
+        self.fetched = []
         self.open_since = None
         self.lacking_since = None
         self.ended_for_peers = False

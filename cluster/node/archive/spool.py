@@ -1,9 +1,7 @@
-"""Decided log that the archive has not taken yet, in files of its own beside the write-ahead log.
+"""Unarchived log in the files that releases of the formats 4 to 6 wrote while the archive was away.
 
-While the archive is away, log would pile up in memory, and be copied into every new segment of the write-ahead log.
-Instead it is written here once, in pieces with the archive's own framing, and the replica trims its log as usual. The
-spool serves no vote and no recovery: a piece that is damaged, or has to make room, costs at most a hole in the archive,
-and only if the other replicas lack it, too.
+They are read until their log is archived, and then deleted. A piece that is damaged, or has to make room, costs at most
+a hole in the archive, and only if the other replicas lack it, too.
 """
 
 from __future__ import annotations
@@ -14,12 +12,8 @@ from typing import NamedTuple
 
 from cluster.core import archive
 from cluster.core.paxos.messages import Entry
+from cluster.node.replicas.log_keeper import FREE_TO_STAY
 from cluster.world import World
-
-PIECE_BYTES = archive.SEGMENT_BYTES
-FREE_TO_GROW = 1 / 4
-FREE_TO_STAY = 3 / 16
-"""Shares of the disk that must be free. Tables and the write-ahead log come first."""
 
 _NAME = re.compile(r"spool\+(.+)\+([0-9]+)\+([0-9]+)\+([0-9]+)")
 
@@ -38,41 +32,17 @@ class Piece(NamedTuple):
 
 
 class Spool:
-    """Buffers unarchived log on up to ``share`` of the disk. I/O can raise :class:`~cluster.world.DiskFailed`."""
+    """The spool files of a node. I/O can raise :class:`~cluster.world.DiskFailed`."""
 
-    def __init__(self, world: World, share: float) -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
-        self.share = share
         self._pieces: list[Piece] = []
         """Those of a group in order."""
 
     def open(self) -> None:
         """Find the spool files left by the node's earlier incarnations."""
-        found = filter(None, map(_NAME.fullmatch, self._world.log.list() if self.share else ()))
+        found = filter(None, map(_NAME.fullmatch, self._world.log.list()))
         self._pieces = sorted(Piece(name[1], *map(int, name.groups()[1:])) for name in found)
-
-    @property
-    def bytes(self) -> int:
-        return sum(piece.size for piece in self._pieces)
-
-    def last(self, group: str) -> int:
-        """Return a group's last spooled log slot, or 0 if there is none."""
-        return max((piece.last for piece in self._pieces if piece.group == group), default=0)
-
-    async def keep(self, group: str, entries: list[Entry]) -> None:
-        """Write log entries durably to the spool, in order, until it runs out of room."""
-        world, begin, size = self._world, 0, 0
-        for end, entry in enumerate(entries, start=1):
-            size += len(entry.payload)
-            if size >= PIECE_BYTES or end == len(entries):
-                data = await world.offload(archive.encode, entries[begin:end])
-                free, whole = world.log.space()
-                if self.bytes + len(data) > self.share * whole or free - len(data) < FREE_TO_GROW * whole:
-                    return
-                piece = Piece(group, entries[begin].slot, entry.slot, len(data))
-                await world.offload(world.log.write_small, piece.name, data)
-                self._pieces.append(piece)
-                begin, size = end, 0
 
     async def read(self, group: str, first: int, enough: int = 1) -> list[Entry]:
         """Entries from ``first`` on without a gap, until their payloads have ``enough`` bytes."""

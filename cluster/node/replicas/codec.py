@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 
 from cluster.core.paxos.configuration import Configuration
-from cluster.core.paxos.messages import KINDS, RECORDS, Message, Record
+from cluster.core.paxos.messages import KINDS, RECORDS, Accepted, Entry, Message, Record
+from cluster.store.batch import HARD_STATE
 
 STATEMENT, RECORD, DESTROYED = 0, 1, 2
 """Kinds of body in the write-ahead log. A statement restores a replica by itself; records before it are void."""
@@ -50,6 +51,7 @@ Parcel = tuple[str, int, int, int, msgspec.Raw]
 
 parcels = msgspec.msgpack.Decoder(list[Parcel])
 _body = msgspec.msgpack.Decoder(tuple[int, msgspec.Raw, int])
+_accepted = msgspec.msgpack.Decoder(tuple[int, Accepted, int])
 _statement = msgspec.msgpack.Decoder(Statement)
 
 
@@ -72,6 +74,21 @@ def encode_record(record: Record) -> bytes:
 def encode_statement(spec: ReplicaSpec, records: list[Record]) -> bytes:
     """Encode a replica's spec and full Paxos state as one record of the write-ahead log."""
     return encode((STATEMENT, (spec, [(_record_tags[type(record)], record) for record in records]), 0))
+
+
+def slot_of(record: Record) -> int:
+    return record.entry.slot if isinstance(record, Accepted) else HARD_STATE
+
+
+def restatement(spec: ReplicaSpec, records: list[Record]) -> list[tuple[int, bytes]]:
+    """The same as (slot, body) pairs. Each entry has a record of its own, so that it can be read by itself later."""
+    base, *others = records
+    stated = [(HARD_STATE, encode_statement(spec, [base]))]
+    return stated + [(slot_of(record), encode_record(record)) for record in others]
+
+
+def decode_entry(body: bytes) -> Entry:
+    return _accepted.decode(body)[1].entry
 
 
 def decode_history(bodies: list[bytes]) -> tuple[ReplicaSpec, list[Record]] | None:

@@ -9,10 +9,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
 
-from cluster.core.paxos.messages import Accepted
 from cluster.core.probes import probe
 from cluster.node.replicas import codec
-from cluster.store.batch import HARD_STATE
 
 if TYPE_CHECKING:
     from cluster.core.paxos.effects import Effects, Send
@@ -82,6 +80,10 @@ class GroupDriver:
         if self.group.has_effects:
             self.carrier.touch(self)
 
+    def restate(self) -> int:
+        """Append its whole state to the write-ahead log, which makes its earlier records needless. Returns the size."""
+        return self.carrier.wal.restate(self.stream, codec.restatement(self.spec, self.group.hard_state()))
+
     def close(self) -> None:
         """Mark the replica as removed from this node, and cancel its timer."""
         self.closed = True
@@ -96,8 +98,7 @@ class GroupDriver:
             return
         append, stream = self.carrier.wal.append, self.stream
         for seq, record in effects.persist:
-            index = record.entry.slot if isinstance(record, Accepted) else HARD_STATE
-            last = append(stream, index, codec.encode_record(record))
+            last = append(stream, codec.slot_of(record), codec.encode_record(record))
             self.persisting.append((last, seq))
         self.carrier.appended(self)
 

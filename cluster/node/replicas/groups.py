@@ -111,7 +111,7 @@ class GroupServices:
                  "log_replicas": [m.node for m in config.voters if m.log_only],
                  "learners": [m.node for m in config.learners if not m.log_only],
                  "joint": config.joint, "config": config, "table": replica.spec.table,
-                 "acked": self._acked(group), "first": group.first_slot,
+                 "acked": self._acked(group), "first": replica.log.first_slot,
                  "copied_bytes": replica.copied_bytes,
                  "damaged": replica.damaged, **_split_status(replica), **_successor_status(replica, now)}
             )  # fmt: skip

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
+from math import inf
 from typing import Any
 
 import msgspec
@@ -31,6 +32,7 @@ from cluster.node.replicas import codec
 from cluster.node.replicas.activity import Activity
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
 from cluster.node.replicas.driver import GroupDriver
+from cluster.node.replicas.log_keeper import LogKeeper
 from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplicas
 from cluster.node.replicas.neighbours import Neighbours
 from cluster.node.replicas.payload import Payload
@@ -43,6 +45,9 @@ from cluster.node.rpc import MALFORMED, Responder, Rpc, RpcError
 from cluster.store import lost_votes
 from cluster.store.batch import HARD_STATE
 from cluster.store.btree import Tree
+from cluster.store.history import History, read_manifest, retired_in
+from cluster.store.history_index import INDEX, REWRITTEN
+from cluster.store.recovery import RecoveredLog
 from cluster.store.superblock import Superblock, boot
 from cluster.store.wal import Wal
 from cluster.world import Handle, World
@@ -69,6 +74,8 @@ class ReplicaHost:
         self.activity = Activity()
         self.superblock: Superblock
         self.wal: Wal
+        self.history: History
+        self.log_keeper: LogKeeper
         self.liveness: Liveness
         self.caches = CacheBudget(config.limits.memory_bytes * CACHE_SHARE)
         self.backlogs = BacklogBudget(config.limits.memory_bytes * BACKLOG_SHARE)
@@ -150,14 +157,7 @@ class ReplicaHost:
             format=config.format,
         )
         self.superblock = block = found.superblock
-        self.wal, recovery = Wal.open(
-            world.log,
-            store_id=block.store_id,
-            incarnation=block.incarnation,
-            fresh=block.fresh,
-            offload=world.offload,
-            segment_bytes=config.limits.log_segment_bytes,
-        )
+        recovery = self._open_log()
         timing = config.timing
         self.liveness = Liveness(
             self.name,
@@ -166,32 +166,55 @@ class ReplicaHost:
             world.now(),
             fresh=block.fresh,  # a new disk holds no replica that could have made a promise
         )
-        for damage in recovery.damage:
-            groups = list(damage.groups) if damage.groups is not None else None
-            world.event("log-damage", what=damage.kind.value, file=damage.file, offset=damage.offset, groups=groups,
-                        detail=damage.detail, by="recovery")  # fmt: skip
         for stream, records in sorted(recovery.by_group().items()):
             bodies = [r.body for r in records if r.body is not None]
-            if STREAM_MARK in stream:
-                self.log_replicas.restore(bodies, recovery.quarantined(stream))
-            else:
+            if STREAM_MARK not in stream:
                 await self._restore(stream, bodies, recovery.quarantined(stream))
+            elif stream != INDEX and not stream.endswith(REWRITTEN):
+                self.log_replicas.restore(bodies, recovery.quarantined(stream))
         # A replica whose records are all lost is still known by its B-tree, which was created before it could vote.
         for group in (*recovery.verdict.broken, *filter(recovery.quarantined, self.trees.pool.names())):
             if STREAM_MARK not in group:
                 self._lost_votes.setdefault(group, 0)
         self._lost_votes = lost_votes.remember(world.log, self._lost_votes)
-        self.wal.restate_with(self._statements, self._held_bytes)
+        for group in set(self.history.groups()) - self.replicas.keys():
+            self.history.release(group, inf)
+        for driver in self._drivers():
+            driver.restate()
         await self.wal.sync()
         world.event("recovered", replicas=len(self.replicas), incarnation=block.incarnation)
         self.recovered.set()
         world.soon(self._turns)
         world.spawn(self._sync_forever(), "log-sync")
         world.spawn(self._mark_forever(), "log-mark")
-        self.trees.start(self.wal)
+        self.trees.start(self.log_keeper)
         self.log_replicas.start()
         self.greet()
         self._liveness_tick()
+
+    def _open_log(self) -> RecoveredLog:
+        world, block, limits = self.world, self.superblock, self.config.limits
+        manifest = read_manifest(world.log, block.store_id)
+        self.wal, recovery = Wal.open(
+            world.log,
+            store_id=block.store_id,
+            incarnation=block.incarnation,
+            fresh=block.fresh,
+            offload=world.offload,
+            segment_bytes=limits.log_segment_bytes,
+            retired=retired_in(manifest),
+        )
+        for damage in recovery.damage:
+            groups = list(damage.groups) if damage.groups is not None else None
+            world.event("log-damage", what=damage.kind.value, file=damage.file, offset=damage.offset, groups=groups,
+                        detail=damage.detail, by="recovery")  # fmt: skip
+        self.history = History(self.wal, world.log, block.store_id, world.offload, self._history_damaged)
+        self.history.recover(manifest, recovery)
+        self.log_keeper = LogKeeper(world, limits, self.wal, self.history, self._drivers)
+        return recovery
+
+    def _history_damaged(self, file: str, offset: int, why: str) -> None:
+        self.world.event("log-damage", what="damaged at rest", file=file, offset=offset, detail=why, by="read")
 
     async def stop(self, why: str = causes.STOPPING) -> None:
         """Hand leadership on, so that nobody waits for a lease, and leave the log marked and synced."""
@@ -313,9 +336,10 @@ class ReplicaHost:
         # A learner learns the configuration from the log it is sent; until then nobody is in it, itself included.
         hard = HardState.fresh(spec.initial if spec.initial is not None else Configuration(()))
         tree = await self.trees.new_tree(spec.group)
+        self.history.void(spec.group)
         self.wal.begin(spec.group)
         replica = self._add(spec, hard, tree, 0)
-        self.wal.append(spec.group, HARD_STATE, codec.encode_statement(spec, replica.group.hard_state()))
+        replica.restate()
         self.world.probe("replica-creating")
         await self.wal.sync()
         self.world.event("replica-created", group=spec.group, replica=spec.replica, learner=spec.initial is None)
@@ -331,6 +355,7 @@ class ReplicaHost:
         self.neighbours.forget(replica.stream)
         replica.close()
         self.terms.update(replica)
+        self.history.release(group, inf)
         self.wal.begin(group)
         self.wal.append(group, HARD_STATE, codec.TOMBSTONE)
         self.world.probe("replica-destroying")
@@ -342,13 +367,8 @@ class ReplicaHost:
         self.world.event("replica-destroyed", group=group, replica=replica_id)
         self.greet()
 
-    def _statements(self) -> Iterable[tuple[str, bytes]]:
-        for name, replica in self.replicas.items():
-            yield name, codec.encode_statement(replica.spec, replica.group.hard_state())
-        yield from self.log_replicas.statements()
-
-    def _held_bytes(self) -> int:
-        return sum(replica.group.held_bytes() for replica in (*self.replicas.values(), *self.log_replicas))
+    def _drivers(self) -> list[GroupDriver]:
+        return [*self.replicas.values(), *self.log_replicas]
 
     async def _on_create(self, sender: str, plan: tuple[int, str, str, str, bytes, bytes, int, Any]) -> None:
         version, disk, group, table, start, end, replica_id, initial = plan
@@ -523,7 +543,7 @@ class ReplicaHost:
             else:
                 self.rpc.notify(node, calls.HEARTBEAT, message)
         told = effects.lapsed or effects.regained or effects.changed
-        for replica in (*self.replicas.values(), *self.log_replicas) if told else ():
+        for replica in self._drivers() if told else ():
             group = replica.group
             for node in effects.lapsed:
                 group.peer_lapsed(node, now)

@@ -113,7 +113,7 @@ class LogReplicas:
             made = self._add(ReplicaSpec(group, table, b"", b"", replica, None), HardState.fresh_above(snapshot))
             wal = self._host.wal
             wal.begin(made.stream)
-            wal.append(made.stream, HARD_STATE, codec.encode_statement(made.spec, made.group.hard_state()))
+            made.restate()
             await wal.sync()
             self._world.event("log-replica-made", group=group, replica=replica, above=snapshot.slot, by=sender)
             self._host.greet()
@@ -208,11 +208,6 @@ class LogReplicas:
                 group.trim(trim)
                 self._host.touch(replica)
             return
-
-    def statements(self) -> Iterator[tuple[str, bytes]]:
-        """Yield the encoded full state of each log replica, for the start of a write-ahead log segment."""
-        for replica in self._here.values():
-            yield replica.stream, codec.encode_statement(replica.spec, replica.group.hard_state())
 
     def status(self) -> list[dict[str, Any]]:
         """The log positions and membership of each log replica on this node, for the controller."""

@@ -115,7 +115,7 @@ class Partition:
 
     @property
     def first_slot(self) -> int:
-        return self._replica.group.first_slot
+        return self._replica.log.first_slot
 
     @property
     def applied(self) -> int:
@@ -126,11 +126,9 @@ class Partition:
         """Since the node started."""
         return self._replica.log_bytes
 
-    def entries(self, first: int, count: int) -> list[Entry]:
-        """Up to ``count`` applied entries. ``first`` is at least :attr:`first_slot`."""
-        group = self._replica.group
-        last = min(self.applied, group.commit, first + count - 1)
-        return group.decided(first, last) if first <= last else []
+    async def entries(self, first: int, count: int, enough_bytes: int) -> list[Entry]:
+        """See :meth:`cluster.node.replicas.retained_log.RetainedLog.read`."""
+        return await self._replica.log.read(first, count, enough_bytes)
 
 
 class Partitions:
@@ -189,7 +187,7 @@ class Partitions:
 
     def retain_log(self, holds: Callable[[str], list[Hold]]) -> None:
         """On a node without an archiver: keep the log that ``holds`` names for each group."""
-        self._host.trees.trim = lambda replica, checkpoint: replica.trim_below(checkpoint, *holds(replica.spec.group))
+        self._host.trees.trim = lambda replica, checkpoint: replica.log.trim(checkpoint, holds(replica.spec.group))
 
     async def transfer_leadership(self, partition: Partition) -> None:
         """If this node serves a partition, offer it to each other member until one is ready to lead."""

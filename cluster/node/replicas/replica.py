@@ -18,14 +18,13 @@ from cluster.core.census import Census, Counted
 from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.items import Encrypted
 from cluster.core.partition import entry_kinds
-from cluster.core.partition.budget import SNAPSHOT_SHARE
 from cluster.core.partition.lifecycle import INACTIVE, READABLE, Lifecycle, Pause, ReplicaState
 from cluster.core.partition.machine import Done, Proposer
 from cluster.core.partition.memtable import MISS, BacklogBudget, CacheBudget, Memtable, Rows, Write
-from cluster.core.partition.retention import Hold, LogRetention, SnapshotHolds
 from cluster.core.paxos import causes
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.paxos.group import Group, Role
+from cluster.core.paxos.log import ENTRY_OVERHEAD_BYTES
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.probes import probe
 from cluster.core.routing import GroupStanding, MemberView
@@ -37,6 +36,7 @@ from cluster.node.replicas.codec import ReplicaSpec
 from cluster.node.replicas.driver import Carrier, GroupDriver
 from cluster.node.replicas.group_time import GroupTime
 from cluster.node.replicas.linger import linger_s
+from cluster.node.replicas.retained_log import RetainedLog
 from cluster.node.replicas.tree_lock import TreeLock
 from cluster.wire.json import CODEC
 from cluster.world import Handle
@@ -48,11 +48,11 @@ if TYPE_CHECKING:
     from cluster.node.replicas.activity import Activity
     from cluster.store.btree import Tree
     from cluster.store.digest import Digest
+    from cluster.store.history import History
 
 
 DIGESTS_KEPT = 4
 LARGE_FLUSH_SHARE = 1 / 8
-ENTRY_OVERHEAD_BYTES = 64
 _ACTIVE = ReplicaState.ACTIVE  # for the hot path: looking up a member of an enum is slow
 
 
@@ -65,8 +65,13 @@ class HostServices(Carrier, Protocol):
     clocks: WallClocks
     caches: CacheBudget
     backlogs: BacklogBudget
+    history: History
     on_missing_log: Callable[[Replica], None]
     on_birth: Callable[[Replica, int, payload.Payload], None]
+
+    @property
+    def format(self) -> int:
+        """The newest format that this node may write."""
 
     def changed(self, replica: Replica) -> None:
         """Notify the host that a replica's leader, role or configuration changed."""
@@ -130,10 +135,7 @@ class Replica(GroupDriver):
         self._loads: dict[bytes, list[Callable[[], None]]] = {}
         self._loading = False
         self._limits = host.config.limits
-        self.retention = LogRetention(self._limits.tail_step_bytes, self._limits.tail_steps)
-        for entry in group.decided(group.first_slot, applied):
-            self.retention.applied(entry.slot, len(entry.payload) + ENTRY_OVERHEAD_BYTES)
-        self.holds = SnapshotHolds()
+        self.log = RetainedLog(host, self, lambda: self.applied)
         self._unsealed_bytes = 0
         self._said: tuple[object, ...] = ()
         self._watchers: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
@@ -165,6 +167,8 @@ class Replica(GroupDriver):
             self._notice_changes()
         for member in effects.needs_snapshot:
             self.host.offer_snapshot(self, member)
+        for replica, first in effects.needs_log:
+            self.host.world.spawn(self.log.send(replica, first), "log-read")
         if effects.missing_log is not None:
             self.host.on_missing_log(self)
         if self._watchers:
@@ -448,21 +452,7 @@ class Replica(GroupDriver):
     def _note_bytes(self, slot: int, size: int) -> None:
         self.log_bytes += size
         self._unsealed_bytes += size
-        self.retention.applied(slot, size)
-
-    def trim_below(self, checkpoint: int, *holds: Hold) -> int:
-        """Trim log that is in a verified checkpoint and not retained; return the last slot that went, or 0."""
-        group, wanted = self.group, self.retention.trimmable(checkpoint)
-        held = self.holds.limit(group.first_slot - 1, wanted, group.acked, self.host.world.now())
-        if self.holds:
-            holders = sum(bool(replica.holds) for replica in self.host.replicas.values())
-            holds = (*holds, Hold(held, int(self._limits.memory_bytes * SNAPSHOT_SHARE / max(1, holders))))
-        if target := self.retention.trimmable(checkpoint, holds):
-            self.retention.trimmed(target)
-            self.group.trim(target)
-            self.host.world.probe("log-trimmed")
-            self.host.touch(self)
-        return target
+        self.log.applied(slot, size)
 
     def seal(self) -> None:
         """Seal the active memtable, and schedule it to be written to the B-tree."""
@@ -548,7 +538,7 @@ class Replica(GroupDriver):
         """The B-tree was replaced by an image at ``slot``; what was applied beyond it stays in memory to be written."""
         if slot > self.applied:
             self.rows.clear(slot)
-            self.retention.trimmed(slot)
+            self.log.installed(slot)
             self.proposer.clear_intents()
             self.applied = slot
         else:

@@ -2,7 +2,7 @@
 
 Rot is latent: rows are served from memory, and the log is read at the next start only. So every page of every B-tree
 and every batch of the log is read again now and then. A B-tree with a bad page is given up and rebuilt. A bad segment
-of the log is no lost vote while this process lives, for it holds in memory all that the log must hold: it begins a new
+of the log is no lost vote while this process lives, for it holds in memory all that votes rest on: it begins a new
 segment, states everything there, and lets go of the old ones.
 """
 
@@ -83,17 +83,20 @@ class DiskScrub:
 
     async def _log(self, bytes_per_s: float) -> int:
         host = self._host
-        read, before = 0, self._bad
-        for segment in host.wal.segments():
+        read, damaged = 0, await host.history.damaged_indexes()
+        self._bad += len(damaged)
+        for segment in (*host.history.segments(), *host.wal.segments()):
             wrong = await host.wal.examine(segment)
             for offset, why in wrong:
                 host.world.event(
                     "log-damage", what="damaged at rest", file=segment.name, offset=offset, detail=why, by="scrub"
                 )
             read, self._bad = read + segment.bytes, self._bad + len(wrong)
+            if wrong:
+                damaged.append(segment.number)
             await self._rest(segment.bytes, bytes_per_s)
-        if self._bad > before:
-            gone = await host.wal.renew()
+        if damaged:
+            gone = await host.log_keeper.renew(damaged)
             host.world.event("log-renewed", segments_removed=gone)
         return read
 

@@ -265,7 +265,7 @@ class StandIns:
         wanted = group.config.find(asking) is not None or young
         acked = {m.replica: group.acked(m.replica) for m in group.config.voting() if not m.log_only}
         well = self._well(replica) if self._host.format >= formats.ARCHIVE_READERS else acked.keys()
-        responder.reply((wanted, droppable(acked, well, group.first_slot - 1, self._host.archived(name))))
+        responder.reply((wanted, droppable(acked, well, replica.log.tail_base, self._host.archived(name))))
 
 
 def _placed(replica: Replica) -> list[Member]:

@@ -97,12 +97,12 @@ class Term:
 
     async def until_room(self) -> None:
         """Wait until a bulk writer may go on: it must outrun neither the B-tree nor a working archive. One that is
-        out of order, say full, must not keep a recovery from finishing: the log is then spooled like any other."""
+        out of order, say full, must not keep a recovery from finishing: the log is then held like any other."""
         await self.until(self._has_room, ROOM_LOOK_S)
 
     def _has_room(self) -> bool:
         archived = self._archive.archived(self.spec.group)
-        unarchived = 0 if archived is None else self._replica.retention.bytes_after(archived)
+        unarchived = 0 if archived is None else self._replica.log.retention.bytes_after(archived)
         if unarchived > SEGMENT_BYTES:
             self._archive.archive_soon()
         if unarchived >= UNARCHIVED_BYTES_MAX and self.spec.group not in self._archive.archive_errors():

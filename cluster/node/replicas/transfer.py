@@ -37,6 +37,7 @@ OFFER_INTERVAL_S = 1.0
 CALL_TIMEOUT_S = 5.0
 RETRY_S = 0.5
 ATTEMPTS_PER_CHUNK = 3
+REPLAY_BYTES = 1 << 20
 REPLAY_ENTRIES = 256
 """Log entries put into a B-tree in one transaction when it is filled from the log."""
 
@@ -144,7 +145,7 @@ class Transfer:
     def _hold_log(self, session: _Session) -> None:
         for member in session.replica.group.config.members():
             if member.node == session.receiver and not member.log_only:
-                session.replica.holds.renew(member.replica, session.view.position, session.used_at)
+                session.replica.log.holds.renew(member.replica, session.view.position, session.used_at)
 
     async def _on_read(self, sender: str, params: tuple[int, int]) -> Any:
         number, chunk = params
@@ -248,21 +249,24 @@ class Transfer:
                 self._world.event("snapshot-failed", group=group, source=source, why=str(error))
         if not replica.damaged:
             return True  # the leader offers again
-        return replica.group.first_slot == 1 and await self._replay(replica)
+        return replica.log.first_slot == 1 and await self._replay(replica)
 
     async def _replay(self, replica: Replica) -> bool:
         """Fill a new B-tree from this replica's own log, which still reaches back to the group's first entry: the way
         out when no peer has a whole B-tree either. False where the disk would not have it, or where it is the child
         of a split whose parent is not here."""
         group, upto = replica.spec.group, replica.applied
-        birth = payload.birth_in(replica.group.decided(1, upto))
+        birth = payload.birth_in(await replica.log.read(1, min(upto, REPLAY_ENTRIES), REPLAY_BYTES))
         try:
             async with self._trees.staging(group) as tree:
                 if birth is not None and not await self._inherit(tree, birth, group):
                     return False
-                for first in range(1, upto + 1, REPLAY_ENTRIES):
-                    last = min(first + REPLAY_ENTRIES - 1, upto)
-                    entries = replica.group.decided(first, last)
+                last = 0
+                while last < upto:
+                    entries = await replica.log.read(last + 1, min(upto - last, REPLAY_ENTRIES), REPLAY_BYTES)
+                    if not entries:
+                        return False
+                    last = entries[-1].slot
                     writes = [w for e in entries if e.kind == DATA for w in payload.decode(e.payload).writes]
                     await self._world.offload(tree.fill, last, writes)
                 own = await self._world.offload(own_rows, tree)

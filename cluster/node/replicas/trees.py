@@ -20,6 +20,7 @@ from cluster.core.ranges import Row
 from cluster.core.side import META, TXN, bounds
 from cluster.node.config import Limits
 from cluster.node.pace import next_turn
+from cluster.node.replicas.log_keeper import LogKeeper
 from cluster.node.replicas.pacing import ClientLoad, Pacer
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.tree_lock import GroupLocks
@@ -28,7 +29,6 @@ from cluster.store.btree import Pool, Tree
 from cluster.store.digest import Digester
 from cluster.store.page_vfs import ImageDamaged, PageCorrupt
 from cluster.store.snapshot import SnapshotExpired, TreeView
-from cluster.store.wal import Wal
 from cluster.world import World
 
 T = TypeVar("T")
@@ -60,7 +60,7 @@ def own_rows(tree: Tree) -> dict[bytes, bytes]:
 def _needs_checkpoint(replica: Replica) -> bool:
     rows, tree = replica.rows, replica.tree
     unsaved = rows.sealed or rows.newest_rows or tree.checkpointed != tree.position
-    return bool(unsaved or replica.holds or replica.retention.trimmable(tree.checkpointed))
+    return bool(unsaved or replica.log.can_shrink(tree.checkpointed))
 
 
 class Trees:
@@ -70,10 +70,10 @@ class Trees:
         self._world = world
         self._replicas = replicas
         self._limits = limits
-        self._wal: Wal
+        self._keeper: LogKeeper
         self.rebuild: Callable[[Replica, str], None]
         """``rebuild(replica, why)`` replaces a damaged B-tree. The node's ``Transfer`` puts its own in place."""
-        self.trim: Callable[[Replica, int], object] = Replica.trim_below
+        self.trim: Callable[[Replica, int], object] = lambda replica, checkpoint: replica.log.trim(checkpoint)
         """``trim(replica, checkpoint)`` drops log below a checkpoint. An archiver puts its own in place, which keeps
         what is not archived yet."""
         self.on_written: Callable[[Replica], None] = lambda replica: None
@@ -91,8 +91,8 @@ class Trees:
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
 
-    def start(self, wal: Wal) -> None:
-        self._wal = wal
+    def start(self, keeper: LogKeeper) -> None:
+        self._keeper = keeper
         self._world.spawn(self._flush_forever(), "flush")
         self._world.spawn(self._checkpoint_forever(), "checkpoint")
 
@@ -300,7 +300,7 @@ class Trees:
         return self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
 
     async def _checkpoint_forever(self) -> None:
-        limits, segment = self._limits, self._wal.segments()[-1].number
+        limits, segment = self._limits, self._keeper.segment
         while True:
             timer = self._world.call_at(next_turn(self._world, limits.checkpoint_s), self._checkpoint_due.set)
             await self._checkpoint_due.wait()
@@ -309,22 +309,36 @@ class Trees:
             written = sum(replica.log_bytes for replica in self._replicas.values())
             self._checkpointed_at = min(self._checkpointed_at, written)  # some of it by replicas that are gone
             # Small batches, and replicas that come and go, fill the log with what nobody counts.
-            newest = self._wal.segments()[-1].number
-            if written - self._checkpointed_at < limits.checkpoint_log_bytes and newest == segment:
-                continue
-            segment, self._flushed_bytes = newest, 0
-            self._checkpointed_at = written
-            self._limit_tails()
-            for replica in list(filter(_needs_checkpoint, self._replicas.values())):
-                await self.checkpoint(replica)
-                if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
-                    self._flushed_bytes = 0
-                    await self.checkpoint(max(self._replicas.values(), key=lambda it: it.retention.bytes))
-            # Every segment begins with a statement of each replica in full: nothing older is needed.
-            await self._wal.trim(lambda group: None)
+            newest = self._keeper.segment
+            if written - self._checkpointed_at >= limits.checkpoint_log_bytes or newest != segment:
+                is_idle = written == self._checkpointed_at
+                segment, self._checkpointed_at = newest, written
+                await self._checkpoint_all()
+                if not is_idle:  # or rewriting could fill the next segment, and go on for ever
+                    self._keeper.compact()
+            elif self._keeper.has_retired:
+                self._end_holds()
+            await self._keeper.free_disk()
+
+    async def _checkpoint_all(self) -> None:
+        self._flushed_bytes = 0
+        self._limit_tails()
+        for replica in list(filter(_needs_checkpoint, self._replicas.values())):
+            await self.checkpoint(replica)
+            await self._keeper.restate(replica)
+            if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
+                self._flushed_bytes = 0
+                await self.checkpoint(max(self._replicas.values(), key=lambda it: it.log.cached_bytes))
+        await self._keeper.retire()
+
+    def _end_holds(self) -> None:
+        """Let go of log whose hold has ended since the last checkpoint. An idle node may not have another for long."""
+        for replica in self._replicas.values():
+            if not replica.damaged and replica.log.retention.trimmable(replica.log.checkpoint):
+                self.trim(replica, replica.log.checkpoint)
 
     def _limit_tails(self) -> None:
-        logs, budget = [it.retention for it in self._replicas.values()], self._limits.memory_bytes * TAIL_SHARE
+        logs, budget = [it.log.retention for it in self._replicas.values()], self._limits.memory_bytes * TAIL_SHARE
         limits = tail_limits([it.bytes for it in logs], [it.recent_bytes for it in logs], budget)
         for log, limit in zip(logs, limits, strict=True):
             log.limit_tail(limit)
@@ -333,7 +347,7 @@ class Trees:
         """Make the B-tree durable, verify it, and trim the group's log below it."""
         replica.seal()
         await self.flush(replica)
-        if (position := await self._checkpoint_tree(replica)) is not None:
+        if (position := await self._checkpoint_tree(replica)) is not None and not replica.closed:
             self.trim(replica, position)
 
     async def _checkpoint_tree(self, replica: Replica) -> int | None:

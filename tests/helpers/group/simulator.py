@@ -12,9 +12,10 @@ import heapq
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 from cluster.core.paxos import standing_in
-from cluster.core.paxos.ballot import Ballot
+from cluster.core.paxos.ballot import NO_BALLOT, Ballot
 from cluster.core.paxos.configuration import (
     AddLearner,
     ChangeVoters,
@@ -298,12 +299,21 @@ class Node:
             checker.elections.add(replica.group.ballot)
         for member in effects.needs_snapshot:
             self.world.snapshot(self, member)
+        for member_id, first in effects.needs_log:
+            self.later(0.001 * (first % 50), partial(self.supply, replica, member_id, first))
         if effects.wake_at != replica.wake_at:
             replica.wake_at = effects.wake_at
             if effects.wake_at is not None:
                 due = effects.wake_at
                 self.later((due - self.now()) / self.rate + 0.0001, lambda: self.wake(replica, due))
         checker.leases(self.world)
+
+    def supply(self, replica: Replica, member: int, first: int) -> None:
+        """Read trimmed entries from disk, where the state stands for them."""
+        if self.replica is replica:
+            before = replica.state[first - 2].ballot if first > 1 else NO_BALLOT
+            replica.group.supply(member, before, replica.state[first - 1 : first + 4], self.now())
+            self.carry_out()
 
     def wake(self, replica: Replica, due: float) -> None:
         if self.replica is replica and replica.wake_at == due:
@@ -692,6 +702,7 @@ class World:
                 replica.checkpoint = len(replica.state)
                 if self.rng.random() < 0.3:
                     replica.group.trim(replica.checkpoint - self.rng.randrange(10))
+                    replica.group.keep_from(max(1, replica.group.first_slot - replica.checkpoint % 3 * 20))
                     node.carry_out()
                     if self.rng.random() < 0.3:
                         self.new_log_file(replica)

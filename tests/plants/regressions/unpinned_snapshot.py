@@ -18,4 +18,4 @@ class _NoHolds(SnapshotHolds):
 def install(node: Node) -> None:
     host = getattr(node.role, "host", None)
     if isinstance(host, ReplicaHost):
-        host.on_replica.append(lambda replica: setattr(replica, "holds", _NoHolds()))
+        host.on_replica.append(lambda replica: setattr(replica.log, "holds", _NoHolds()))

@@ -168,7 +168,7 @@ def test_the_window_begins_anew_behind_a_hole_in_the_archive() -> None:
     scene.sim.run_for(2)
     scene.sim.crash("archive")
     for node in ("storage-a1", "storage-b1", "storage-c1"):  # as if no room were left for unarchived log
-        scene.nodes[node].role.host.trees.trim = lambda replica, checkpoint: replica.trim_below(checkpoint)
+        scene.nodes[node].role.host.trees.trim = lambda replica, checkpoint: replica.log.trim(checkpoint)
     at = scene.moment()
     for _ in range(3):
         scene.put("x" * 500)

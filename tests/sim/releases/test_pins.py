@@ -14,7 +14,7 @@ from cluster.sim.releases.describe import as_text, describe, fingerprint, path_o
 from cluster.sim.releases.pins import RELEASES, pin_of
 from tests.helpers.places import DOCS
 
-RELEASED = {1: "564afdc8", 2: "6586e4eb", 3: "4ef4232a", 4: "0f725840", 5: "a7be1c50"}
+RELEASED = {1: "564afdc8", 2: "6586e4eb", 3: "4ef4232a", 4: "0f725840", 5: "a7be1c50", 6: "cbd5f122"}
 
 
 @pytest.mark.long

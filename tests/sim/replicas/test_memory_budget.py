@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.core.partition.budget import CACHE_SHARE, TAIL_SHARE
+from cluster.core.partition.budget import CACHE_SHARE, LOG_SHARE
 from cluster.node.config import Limits
 from cluster.store.btree import OVERGROWN_BYTES
 from tests.helpers.database import SimDatabase
@@ -19,7 +19,8 @@ def test_caches_and_logs_share_one_budget(memory, within):
     replicas = db.replicas("storage-a1")
     cached = sum(replica.rows._cache_bytes for replica in replicas)
     logged = sum(len(entry.payload) for it in replicas for entry in it.group.decided(it.group.first_slot, it.applied))
-    assert (cached <= SMALL * CACHE_SHARE, logged <= SMALL * TAIL_SHARE) == (within, within)
+    newest = sum(len(it.group.decided(it.applied, it.applied)[0].payload) for it in replicas if it.log.cached_bytes)
+    assert (cached <= SMALL * CACHE_SHARE, logged - newest <= SMALL * LOG_SHARE) == (within, within)
 
 
 def test_a_trickle_of_writes_does_not_fill_the_disk_with_old_pages():

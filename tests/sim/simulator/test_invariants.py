@@ -117,10 +117,13 @@ def test_every_property_has_a_test_here() -> None:
 def test_to_be_watched_changes_nothing() -> None:
     """The same seed gives the same run to the bit, whoever looks on."""
     scenario = generate(2)
-    watched = play(scenario)
+
+    def impatient(cluster: ExploredCluster) -> None:
+        cluster.watch.last_write = lambda group: 0  # or the play waits for the archive to hold what the watch has seen
 
     def blind(cluster: ExploredCluster) -> None:
         cluster.watch.attach = lambda host: None  # type: ignore[method-assign]
 
+    watched = play(scenario, on_begin=impatient)
     unwatched = play(scenario, on_begin=blind)
     assert (unwatched.fingerprint, unwatched.callbacks) == (watched.fingerprint, watched.callbacks)

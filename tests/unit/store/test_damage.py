@@ -16,6 +16,7 @@ from cluster.store.content import Content
 from cluster.store.memory import MemoryDisk
 from cluster.store.recovery import STATE_NAME, DamageKind, RecoveredLog
 from cluster.store.wal import Wal
+from tests.helpers.stores import restate
 
 STORE = 0xBEEF
 WRITES = [("g", 0), ("h", 0), ("g", 1), ("g", 2), ("h", 1), ("g", 3)]
@@ -292,9 +293,7 @@ def test_a_quarantined_group_cannot_append_until_it_begins_anew_and_is_then_soun
         assert not recovery.quarantined("new")
         assert recovery.quarantined("h")
         assert [r.body for r in recovery.records if r.group == "g"] == [b"learner"]
-        wal.restate_with(lambda: [("g", b"state")])
-        await wal.sync()
-        await wal.trim(lambda group: 1 if group == "g" else None)
+        await restate(wal, "g")
         assert open_log(disk, 4)[1].damage == []
 
     asyncio.run(main())

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from cluster.store import files as files_module
+from cluster.store.batch import HARD_STATE
 from cluster.store.btree import Pool, Tree
 from cluster.store.content import SECTOR_BYTES, Appended
 from cluster.store.files import RealLogDirectory, RealPageFiles
@@ -242,7 +243,7 @@ def test_the_engine_runs_on_real_files(tmp_path: Path) -> None:
 
         for start in range(0, 60, 20):
             await asyncio.gather(*(write(start + n) for n in range(20)))
-        wal.restate_with(lambda: [("g0", b"state")])
+        wal.restate("g0", [(HARD_STATE, b"state")])
         await wal.close()
         _, recovery = Wal.open(directory, store_id=1, incarnation=2, fresh=False, offload=in_thread, segment_bytes=8192)
         assert recovery.damage == []

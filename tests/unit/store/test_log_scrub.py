@@ -10,7 +10,7 @@ from cluster.store.batch import HARD_STATE
 from cluster.store.memory import MemoryLogFile
 from cluster.store.recovery import STRETCH_BYTES, segment_number
 from cluster.store.wal import Wal
-from tests.helpers.stores import Node, bodies
+from tests.helpers.stores import Node, bodies, restate
 
 
 def segment_names(node: Node) -> list[str]:
@@ -19,7 +19,7 @@ def segment_names(node: Node) -> list[str]:
 
 async def written(node: Node) -> Wal:
     wal, _ = node.open()
-    wal.restate_with(lambda: [("g", b"all of g")])
+    await restate(wal, "g")
     for slot in range(6):
         wal.append("g", slot, b"entry %d " % slot * 300)
         await wal.sync()
@@ -103,7 +103,8 @@ def test_renewing_leaves_a_log_that_recovers_to_what_was_in_memory() -> None:
         old = segment_names(node)
         node.disk.log.contents[old[0]].data[5000] ^= 1
         node.disk.log.contents[old[0]].durable[5000] ^= 1
-        assert await wal.renew() == len(old)
+        await wal.roll()
+        assert await restate(wal, "g") == len(old)
         assert not set(old) & set(segment_names(node))
         assert await examined(wal) == []
         wal.append("g", 7, b"after")
@@ -133,7 +134,8 @@ def test_renewing_waits_for_its_turn_among_those_who_sync() -> None:
 
         writers = [asyncio.ensure_future(write(slot)) for slot in range(1, 4)]
         await asyncio.sleep(0.005)
-        assert await wal.renew() >= 1
+        await wal.roll()
+        assert await restate(wal, "g") >= 1
         for writer in writers:
             await writer
         assert await examined(wal) == []

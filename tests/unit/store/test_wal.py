@@ -13,7 +13,7 @@ from cluster.store import batch
 from cluster.store.batch import HARD_STATE
 from cluster.store.recovery import DamageKind
 from cluster.world import DiskFailed
-from tests.helpers.stores import Node, bodies, run
+from tests.helpers.stores import Node, bodies, restate, run
 
 
 async def yield_a_few_times() -> None:
@@ -214,46 +214,35 @@ def test_random_cancellations_never_hang_or_lose() -> None:
     run(main())
 
 
-def test_segments_roll_restate_and_trim() -> None:
+def test_a_new_segment_writes_nothing_again() -> None:
     async def main() -> None:
         node = Node(segment_bytes=3 * 4096)
         wal, _ = node.open()
-        states = {"g": b"promise 7", "h": b"promise 9"}
-        wal.restate_with(lambda: states.items())
+        await restate(wal, "g")
         for slot in range(12):
             wal.append("g", slot, b"x" * 3000)
             await wal.sync()
-        wal.append("h", 0, b"old but needed")
-        await wal.sync()
         assert len(wal.segments()) > 3
-        assert await wal.trim(lambda group: 12 if group == "g" else 0) >= 2
-        names = [segment.name for segment in wal.segments()]
-        assert [name for name in node.disk.log.list() if name.startswith("wal-0")] == names
-        node.disk.crash()
-        _, recovery = node.open()
-        assert recovery.damage == []
-        groups = recovery.by_group()
-        assert [r.body for r in groups["h"] if r.slot == 0] == [b"old but needed"]
-        for group, state in states.items():
-            assert [r.body for r in groups[group] if r.slot == HARD_STATE][-1] == state
+        assert sum(segment.bytes for segment in wal.segments()) == 13 * 4096
 
     run(main())
 
 
-def test_trim_keeps_what_is_needed_and_whatever_has_no_durable_restatement() -> None:
+def test_a_segment_stays_until_every_group_is_restated_in_a_later_one() -> None:
     async def main() -> None:
-        node = Node(segment_bytes=4096)
+        node = Node()
         wal, _ = node.open()
-        for slot in range(4):
-            wal.append("g", slot, b"x")
-            await wal.sync()
-        assert await wal.trim(lambda _: 100) == 0, "no statement of hard state exists yet"
-        wal.restate_with(lambda: [("g", b"state")])
-        assert await wal.trim(lambda _: 100) == 0, "the statement is not durable yet"
-        await wal.sync()
-        assert await wal.trim(lambda _: 2) == 2, "slots 2 and 3 are still needed"
-        await wal.trim(lambda _: None)
-        assert len(wal.segments()) == 1, "a group that is gone holds nothing"
+        await restate(wal, "g", "h")
+        await wal.roll()
+        wal.restate("g", [(HARD_STATE, b"new g")])
+        assert (wal.segments_behind("g"), wal.segments_behind("h")) == (0, 1)
+        assert await wal.superseded(["g", "h"]) == []
+        wal.restate("h", [(HARD_STATE, b"new h")])
+        await wal.retire(await wal.superseded(["g", "h"]))
+        assert [name for name in node.disk.log.list() if name.startswith("wal-0")] == [wal.segments()[-1].name]
+        node.disk.crash()
+        _, recovery = node.open()
+        assert (recovery.damage, bodies(recovery)) == ([], [b"new g", b"new h"])
 
     run(main())
 
@@ -262,10 +251,10 @@ def test_a_group_is_forgotten_with_its_last_segment_and_may_return():
     async def main():
         node = Node()
         wal, _ = node.open()
-        wal.restate_with(lambda: [("stays", b"state")])
         wal.append("gone", 0, b"old")
         await wal.sync()
-        await wal.renew()
+        await wal.roll()
+        await restate(wal, "stays")
         assert list(wal._chains) == ["stays"]
         wal.begin("gone")
         wal.append("gone", 0, b"new")
@@ -412,39 +401,16 @@ def test_marks_are_written_once_and_survive() -> None:
     run(main())
 
 
-def test_a_statement_larger_than_a_segment_does_not_begin_one_with_every_batch() -> None:
-    """While followers or the archive are away a node keeps much log, and states all of it at the head of a segment."""
+def test_statements_do_not_fill_a_segment() -> None:
+    """Or they would be due again at once."""
 
     async def main() -> None:
-        node = Node(segment_bytes=4 * 4096)
-        wal, _ = node.open()
-        wal.restate_with(lambda: [("g", bytes(16 * 4096))])
-        for slot in range(24):
+        wal, _ = Node(segment_bytes=4 * 4096).open()
+        wal.restate("g", [(HARD_STATE, bytes(16 * 4096))])
+        for slot in range(3):
             wal.append("g", slot, bytes(1000))
             await wal.sync()
-        # 24 batches of a page each, four of them to a segment beside its statement.
-        assert len(wal.segments()) <= 1 + 24 // 3
-        _, recovery = node.open()
-        assert [r.slot for r in recovery.records if r.slot != HARD_STATE] == list(range(24))
-
-    run(main())
-
-
-def test_a_segment_goes_on_while_all_that_it_has_is_still_held() -> None:
-    async def main() -> None:
-        wal, _ = Node(segment_bytes=4 << 20).open()
-        held: list[bytes] = []
-        wal.restate_with(lambda: [("g", b"".join(held))], lambda: sum(map(len, held)))
-        for slot in range(12):
-            held.append(bytes(1 << 20))
-            wal.append("g", slot, held[-1])
-            await wal.sync()
         assert len(wal.segments()) == 1
-        held.clear()
-        for slot in range(12, 17):
-            wal.append("g", slot, bytes(1 << 20))
-            await wal.sync()
-        assert len(wal.segments()) == 2
 
     run(main())
 

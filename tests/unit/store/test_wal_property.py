@@ -26,7 +26,7 @@ GROUPS = ["g0", "g1", "g2", "g3"]
 
 @dataclass
 class Oracle:
-    """What a log should hold, by group; ``begin`` and ``trim`` make earlier records void."""
+    """What a log should hold, by group; ``begin`` and a statement make earlier records void."""
 
     disk: MemoryDisk = field(default_factory=MemoryDisk)
     lives: int = 0
@@ -48,23 +48,31 @@ class Oracle:
         wal, recovery = self.open()
         assert recovery.damage == []
         assert self.missing(recovery) == set()
-        wal.restate_with(lambda: [(group, b"state of " + group.encode()) for group in self.live])
+        for group in self.live:
+            self.restate(wal, group)
         for _ in range(rng.randrange(1, 25)):
             for _ in range(rng.randrange(1, 5)):
                 group = rng.choice(GROUPS)
                 if rng.random() < 0.05:
                     wal.begin(group)
                     self.live[group] = []
+                    self.restate(wal, group)
+                elif rng.random() < 0.2 or group not in self.live:
+                    self.restate(wal, group)
                 body = rng.randbytes(rng.choice((0, 20, 900, 5000)))
                 wal.append(group, self.next_slot, body)
                 self.live.setdefault(group, []).append((self.next_slot, body))
                 self.next_slot += 1
             await wal.sync()
-            if rng.random() < 0.1:
-                lowest = max(0, self.next_slot - rng.randrange(40))
-                await wal.trim(lambda _, lowest=lowest: lowest)
-                self.live = {g: [r for r in records if r[0] >= lowest] for g, records in self.live.items()}
+            if rng.random() < 0.2:
+                await wal.retire(await wal.superseded(self.live))
         await wal.mark()
+
+    def restate(self, wal: Wal, group: str) -> None:
+        """The statement is an entry here, so that its loss is seen."""
+        self.live[group] = [(self.next_slot, b"state of " + group.encode())]
+        self.next_slot += 1
+        wal.restate(group, self.live[group])
 
     def missing(self, recovery: RecoveredLog) -> set[str]:
         """Groups that lack a live record; fails if one came back altered or out of order."""

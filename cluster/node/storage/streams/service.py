@@ -28,6 +28,8 @@ from cluster.world import ObjectFailed
 HOLD_BYTES = 32 << 20
 """Without an archive: the log that a node keeps beyond the usual, shared by the groups that have or had a stream."""
 
+READ_BYTES = 1 << 20
+
 NO_ROW = META + b"stream-end"
 """Never there. Deleting it is a write that changes nothing, and is decided behind all writes that have gathered."""
 
@@ -61,7 +63,8 @@ class StreamService:
 
     def _holds(self, group: str) -> list[Hold]:
         """Without an archive, the log is a stream's only copy."""
-        return [Hold(0, HOLD_BYTES // len(self._streamed))] if group in self._streamed else []
+        share = HOLD_BYTES // max(1, len(self._streamed))
+        return [Hold(0, share, share)] if group in self._streamed else []
 
     async def _read_led(self, sender: str, params: tuple[str, Read]) -> Page:
         """Read a page of stream records, as the leader of the group that now holds the shard's keys."""
@@ -90,8 +93,8 @@ class StreamService:
             if partition is None or not partition.serving:
                 raise RpcError("not-leader", "")
             return Page([], Position(partition.applied + 1))
-        if partition is not None and position.slot >= partition.first_slot:
-            return self._from_log(partition, read, position)
+        if (page := await self._from_log(read, position)) is not None:
+            return page
         if self._archive is None:
             return _beyond_reach(read, position, TRIMMED, partition.first_slot if partition is not None else None)
         if self._spool is not None and (entries := await self._spool.read(read.group, position.slot)):
@@ -102,8 +105,15 @@ class StreamService:
             self._partitions.world.event("stream-unread", group=read.group, slot=position.slot, why=str(error))
             return Page([], position, gap=ELSEWHERE)
 
-    def _from_log(self, partition: Partition, read: Read, position: Position) -> Page:
-        return self.page(read, position, partition.entries(position.slot, self._page_entries))
+    async def _from_log(self, read: Read, position: Position) -> Page | None:
+        """None if the log here does not have that position any more."""
+        partition = self._partitions.get(read.group)
+        if partition is None:
+            return None
+        entries = await partition.entries(position.slot, self._page_entries, READ_BYTES)
+        if entries or position.slot >= partition.first_slot:
+            return self.page(read, position, entries)
+        return None
 
     async def _from_archive(self, log: SegmentReader, read: Read, position: Position) -> Page:
         place = ChainOwner(self._partitions.config.cluster, read.table, read.group, b"", b"")
@@ -114,10 +124,9 @@ class StreamService:
         found = await log.entries(place, position.slot)
         if not isinstance(found, MissingPosition):
             return self.page(read, position, found[: self._page_entries])
-        partition = self._partitions.get(read.group)
-        if partition is not None and position.slot >= partition.first_slot:
-            return self._from_log(partition, read, position)
-        if partition is not None and found.resumes is None:
+        if (page := await self._from_log(read, position)) is not None:
+            return page
+        if read.group in self._partitions and found.resumes is None:
             return Page([], position, gap=ELSEWHERE)
         return _beyond_reach(read, position, TRIMMED if found.aged else LOST, found.resumes)
 

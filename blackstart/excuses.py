@@ -29,7 +29,7 @@ class Excuse(Enum):
 
     BUSY_HOST = (
         "A timing result that failed only while other processes took over a quarter of the CPUs is untested.",
-        "A failure that outlasts the busy period, a refused request, or lost data.",
+        "A failure that outlasts the busy period and the load, a refused request, or lost data.",
     )
     DAMAGED_NODE = (
         "A node whose files a fault damaged need not be healthy at the end, nor answer requests.",

@@ -118,7 +118,9 @@ class Analysis:
         self.is_refused = self._is_refused()
         """Whether the load has used up something, such as the logins of a day, so that the copy is of no more use."""
         if self.is_refused:
-            self.trouble = seen.trouble or "the application turns the load away, as at a rate limit"
+            self.trouble = f"the application turns the load away, as at a rate limit ({self._commonest_error()})"
+            if "login: " in self.trouble:
+                self.trouble += ". A journey that sends a token needs no login"
             self.excused.append(Excuse.RATE_LIMIT.of(f"in {experiment.name}, {self.trouble}"))
             return
         if not seen.trouble:
@@ -129,6 +131,19 @@ class Analysis:
             self._judge_waiting()
             self._judge_cache()
         self.trouble = seen.trouble or self._missing_evidence()
+        if seen.trouble and (error := self._commonest_error()) not in seen.trouble:
+            self.trouble += f" (the load's commonest error: {error})"
+
+    def _commonest_error(self) -> str:
+        """Of the requests that decide; without any, the play's trouble."""
+        errors = self._deciding_errors()
+        return mode(errors) if errors else self.seen.trouble
+
+    def _deciding_errors(self) -> list[str]:
+        errors = []
+        for route in self._routes.values():
+            errors += errors_of(route.requests if self.seen.trouble else route.tail)
+        return errors
 
     def _route_names(self) -> list[str]:
         if self.experiment == RECREATE or self.experiment.uses_client(self._layout):
@@ -145,9 +160,7 @@ class Analysis:
             return False
         if REFUSAL.search(seen.trouble):
             return True
-        errors = []
-        for route in self._routes.values():
-            errors += errors_of(route.requests if seen.trouble else route.tail)
+        errors = self._deciding_errors()
         return bool(errors) and all(map(REFUSAL.search, errors))
 
     def _can_hang(self, route: str) -> bool:
@@ -288,14 +301,15 @@ class Analysis:
             )
 
     def _without_bystanders(self, waiting: list[str]) -> list[str]:
-        """Of routes that wait, those that would do so without the audit's many requests for a health check's URL."""
+        """Of routes that wait, those that would do so without the audit's many requests for a health check's URL.
+        Those that call the service come first: the others only queue behind them."""
         layout = self._layout
-        if layout.health_routes.isdisjoint(waiting):
-            return waiting
         links = {link for link in layout.links if link[1] == self.experiment.service}
-        return [
-            name for name in waiting if name in layout.health_routes or links & layout.links_of_route.get(name, links)
-        ]
+        callers = [name for name in waiting if links & layout.links_of_route.get(name, links)]
+        others = [name for name in waiting if name not in callers]
+        if layout.health_routes.isdisjoint(waiting):
+            return callers + others
+        return callers + [name for name in others if name in layout.health_routes]
 
     def _judge_cache(self) -> None:
         if not is_cache_outage(self.experiment, self._layout):

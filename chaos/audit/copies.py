@@ -53,11 +53,15 @@ class Queue:
         self._estimate_s = estimate_s
         self.deadline = deadline
         self._lock = threading.Lock()
+        self._began = time.monotonic()
+        self._taken_s: list[float] = []
+        """The estimates of those that have begun."""
 
     def take(self) -> Experiment | None:
         with self._lock:
             if not self.has_work():
                 return None
+            self._taken_s.append(self._estimate_s(self.left[0]))
             return self.left.pop(0)
 
     def has_work(self) -> bool:
@@ -67,8 +71,12 @@ class Queue:
         return time.monotonic() + self._estimate_s(left[0]) <= self.deadline
 
     def left_s(self, copies: int) -> float:
-        """About how long the rest takes."""
-        return min(sum(map(self._estimate_s, list(self.left))) / copies, self.deadline - time.monotonic())
+        """About how long the rest takes, at the pace so far: replays and slow starts are in no estimate."""
+        now = time.monotonic()
+        estimated_s = sum(map(self._estimate_s, list(self.left)))
+        earlier_s = sum(self._taken_s[:-1])
+        pace = max(1 / copies, (now - self._began) / earlier_s if earlier_s else 0.0)
+        return min(pace * estimated_s, self.deadline - now)
 
 
 def queue_of(experiments: Sequence[Experiment], runner: Runner, deadline: float = math.inf) -> Queue:
@@ -98,7 +106,7 @@ class Copies:
         threads = [threading.Thread(target=self._guarded, args=(self._on_first,), name="copy-1")]
         for number in range(2, copies + 1):
             threads.append(threading.Thread(target=self._guarded, args=(self._on_another,), name=f"copy-{number}"))
-        with signals(self._stop):
+        with signals(self._stop, at_once=True):
             for thread in threads:
                 thread.start()
             while any(thread.is_alive() for thread in threads):

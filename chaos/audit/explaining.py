@@ -15,7 +15,7 @@ from reports.rundir.logs import COLOUR, shape_of
 LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240
 TELLING = re.compile(
     r"error|exception|fatal|panic|emerg|crit|refused|fail|timed? ?out|corrupt|malformed|no space|cannot|can't|unable"
-    r"|lost|not properly shut down|recovery|will be initialized|initializing database|keys loaded",
+    r"|lost|harakiri on|not properly shut down|recovery|will be initialized|initializing database|keys loaded",
     re.IGNORECASE,
 )
 NOISE = re.compile(

@@ -69,6 +69,8 @@ class Observation:
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
     busy_host: bool = False
+    answers_without_load: bool = False
+    """Whether the load's URLs worked once it had ended. They are asked only on a busy host."""
     is_first: bool = False
     """Whether it was the first play on a new copy."""
     cores: float = 0.0
@@ -97,6 +99,11 @@ def usual_latencies(baseline: Observation) -> dict[str, float]:
 
 def errors_of(requests: Sequence[Request]) -> list[str]:
     return [request.error for request in requests if request.error]
+
+
+def _is_timeout(error: str) -> bool:
+    """The load's own, for the answer or for a connection."""
+    return error == UNANSWERED or error.startswith("TimeoutError")
 
 
 class Waiting(Enum):
@@ -203,9 +210,12 @@ class Route:
         return bool(self.tail) and median(request.took_s for request in self.tail) > slow_above_s(self._usual_s)
 
     def is_starved(self) -> bool:
-        """Whether, on a busy host, some of its last requests ran into the time limit while the others succeeded."""
+        """Whether, on a busy host, its last requests ran into the time limit although the service works: others
+        succeeded, or it has answered since, having worked off what the load had queued."""
         errors = errors_of(self.tail)
-        return self._seen.busy_host and set(errors) == {UNANSWERED} and len(errors) < len(self.tail)
+        if not (self._seen.busy_host and errors and all(map(_is_timeout, errors))):
+            return False
+        return len(errors) < len(self.tail) or self._seen.answers_without_load
 
     def last_seen_failing(self) -> bool:
         """Whether its last request failed, too early to say that the route does not recover."""

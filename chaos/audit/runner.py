@@ -29,7 +29,7 @@ from chaos.audit.data.workers import Workers
 from chaos.audit.load.requesting import await_load, errors_at
 from chaos.audit.model import Layout, Link, Traffic, role_of
 from chaos.audit.observing import observe, routes_are_well
-from chaos.audit.routes import Observation
+from chaos.audit.routes import Observation, Route
 from chaos.audit.series import RECREATE, Experiment
 from chaos.audit.startup import PATIENCE_S, Startup
 from chaos.engine.game import GameDay
@@ -42,6 +42,7 @@ from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.external import file
 from chaos.systems.external.resolve import ResolvedTargets, prepare_external
 from chaos.systems.external.system import ExternalSystem
+from loadgen.custom.urls import routes_of
 from reports.rundir import Event
 
 PROBES = 3
@@ -212,7 +213,7 @@ class Runner:
         # Only the main thread can have signals. It passes them on to the others.
         in_main_thread = threading.current_thread() is threading.main_thread()
         try:
-            with signals(stop) if in_main_thread else following(self.sandbox.stop, stop):
+            with signals(stop, at_once=True) if in_main_thread else following(self.sandbox.stop, stop):
                 game = GameDay(prepared, options, stop, listener.hear, self.system(prepared, stop, password))
                 if not experiment.writes:
                     game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
@@ -225,7 +226,18 @@ class Runner:
         finally:
             aftermath.abandon()
         seen.rates = listener.rates()
+        if seen.busy_host and not seen.down:
+            seen.answers_without_load = self._answers_again(seen)
         return seen
+
+    def _answers_again(self, seen: Observation) -> bool:
+        """Whether the URLs work that were failing at the end. The others would show nothing."""
+        traffic = self.layout.traffic
+        failing = []
+        for name, url in routes_of(list(traffic.urls)).items():
+            if Route(name, 0.0, seen, self.timeout_s).is_failing():
+                failing.append(url)
+        return bool(failing) and not errors_at(self.sandbox, traffic, failing)
 
     def _databases_struck_by(self, experiment: Experiment) -> list[str]:
         """Those that this copy has now. Their names may differ from copy to copy."""

@@ -46,6 +46,8 @@ class Startup:
         self._up_at: dict[str, float] = {}
         self._starts: dict[str, list[float]] = {}
         """By container."""
+        self._last_exit: dict[str, tuple[str, str]] = {}
+        """How a service has last ended, and its last lines then. A new start would bury both."""
         self._answering: set[tuple[str, int]] = set()
         """The containers and processes of stores that have answered."""
 
@@ -100,6 +102,8 @@ class Startup:
     def _help_to_start(self, name: str, container: Inspected, trouble: str) -> None:
         """Start a container again that has exited, or give up on it."""
         starts = self._starts.setdefault(container["Id"], [self._up_at[name]])
+        if container["State"]["Status"] in ("exited", "restarting"):
+            self._last_exit[name] = trouble, self._sandbox.log_tail(name)
         self._give_up_if_late(name, trouble)
         if len(starts) + container["RestartCount"] // 2 > STARTS_MAX:
             raise self._failure(name, trouble)
@@ -114,7 +118,8 @@ class Startup:
             raise self._failure(name, trouble)
 
     def _failure(self, name: str, trouble: str) -> DoesNotStart:
-        hint = f"{self._sandbox.log_tail(name)}\n{ISOLATED}\nTo go without it: --skip {name}"
+        trouble, log = self._last_exit.get(name) or (trouble, self._sandbox.log_tail(name))
+        hint = f"{log}\n{ISOLATED}\nTo go without it: --skip {name}"
         return DoesNotStart(name, trouble, hint.lstrip())
 
     def _awaits_port(self, name: str, container: Inspected) -> bool:

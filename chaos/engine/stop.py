@@ -151,15 +151,17 @@ def thread_crashes(stop: StopRequest) -> Iterator[None]:
 
 
 @contextmanager
-def signals(stop: StopRequest) -> Iterator[None]:
+def signals(stop: StopRequest, *, at_once: bool = False) -> Iterator[None]:
     """Make SIGINT, SIGTERM and SIGHUP stop the run in this block; a second skips all but rollback and cleanup.
+
+    With ``at_once`` the first one does, for a run whose verdict nobody would read.
 
     Under ``nohup`` a run survives its terminal. Otherwise the shell and the kernel both send SIGHUP, so SIGHUP never
     counts as a second signal.
     """
 
     def handler(number: int, frame: Any) -> None:
-        if stop.requested and number != signal.SIGHUP:
+        if at_once or (stop.requested and number != signal.SIGHUP):
             stop.hurry.set()
         stop.request("interrupted", f"a person stopped the run ({signal.Signals(number).name})")
 

@@ -58,7 +58,7 @@ class Player:
         """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it."""
         self._is_used = True
         stop = StopRequest()
-        with signals(stop):
+        with signals(stop, at_once=True):
             game = self.environment.game_day(prepared, self._options, stop, _ignore, _ignore)
             verdict = game.play()
         if stop.ended == "interrupted" or stop.hurry.is_set():

@@ -142,7 +142,7 @@ def _not_tested(audit: Audit) -> list[str]:
             lines.append(f"{it.why} [{it.id}, accepted]")
         else:
             lines.append(f"{it.why} [{it.id}]")
-    if audit.gaps():
+    if any(gap.id != "untested:rest" for gap in audit.gaps()):
         lines.append("To pass despite a gap, write its label into a file and give that to --accept.")
     return lines
 

@@ -20,6 +20,7 @@ from reports.audit.render import notes, publish
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 
+NOT_CONNECTED = (10.0, "TimeoutError: timed out")
 SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3 else OK)) for at in range(72)]})
 
 
@@ -76,11 +77,22 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (CRASH, [replace(SOME_TIME_OUT, busy_host=True)] * 3, "invalid"),
         (CRASH, [SOME_TIME_OUT], "failed"),
         (CRASH, [seen(ERROR, HANG, busy_host=True)], "failed"),
+        (CRASH, [seen(ERROR, HANG, busy_host=True, answers_without_load=True)] * 3, "invalid"),
+        (CRASH, [seen(ERROR, NOT_CONNECTED, busy_host=True, answers_without_load=True)] * 3, "invalid"),
+        (CRASH, [seen(ERROR, ERROR, busy_host=True, answers_without_load=True)], "failed"),
         (CUT_POWER, [seen()] * 3, "invalid"),
     ],
 )
 def test_a_suspect_is_played_again(experiment, evidence, verdict):
     assert audited(experiment, *evidence).verdict == verdict
+
+
+def test_a_play_without_a_steady_state_says_how_the_load_failed():
+    refused = (0.01, "login: POST /login: HTTP 200 instead of 302")
+    evidence = seen(refused, refused, trouble="there was no steady state")
+    assert "HTTP 200 instead of 302). A journey that sends a token" in Analysis(CRASH, LAYOUT, evidence, 10, 60).trouble
+    evidence = seen(ERROR, ERROR, trouble="there was no steady state")
+    assert Analysis(CRASH, LAYOUT, evidence, 10, 60).trouble.endswith(f"commonest error: {ERROR[1]})")
 
 
 def test_only_new_findings_fail():

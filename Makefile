@@ -124,6 +124,7 @@ system: ## Debian packages that a cluster needs (as root)
 
 system-test: ## Debian packages that the tests need besides (as root)
 	$(call install,$(NEEDED_TEST),)
+	@[ -x /usr/sbin/sshd ] && command -v prometheus >/dev/null || .ci/servers.sh
 
 clean: ## remove the environment and caches; runs/ stays
 	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

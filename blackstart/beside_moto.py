@@ -2,16 +2,21 @@
 
 moto ignores requests to loopback, so DynamoDB's reach the cluster. Inside ``mock_aws``, changes of tables and indexes
 are complete at once, small provisioned tables are not throttled, and tables disappear when moto resets its data.
+Suites that were written for DynamoDB Local rely on the first two everywhere.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable
 from functools import partial
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
+
+from blackstart._shared.aws.takeover import local_port
 
 if TYPE_CHECKING:
     from blackstart.testing import Database
@@ -29,35 +34,86 @@ class BesideMoto:
         self.resets = True
         """False while a fixture of ours decides how long tables live."""
         self._patch = patch
-        self._attached = False
+        self._follows_moto = self._follows_calls = False
+        self._replaces_local = False
+        self._has_padded = False
         self._created: set[str] = set()
         """Tables that were last created under moto. Kept after a reset, since a snapshot may bring them back."""
+
+    def replace_dynamodb_local(self) -> None:
+        self._replaces_local = True
+        if find_spec("botocore") is not None:
+            self._follow_calls()
 
     def attach(self) -> None:
         """Hook into moto and botocore, if the suite has imported moto by now."""
         mock = getattr(sys.modules.get("moto.core.models"), "MockAWS", None)
-        if mock is None or self._attached:
+        if mock is None or self._follows_moto:
             return
-        from botocore.client import BaseClient
-
-        self._attached = True
-        reset, call = mock.reset, BaseClient._make_api_call
+        self._follows_moto = True
+        self._follow_calls()
+        if hasattr(sys.modules["moto.core.models"], "BaseMockAWS"):
+            self._follow_moto_4(mock)
+            return
+        reset = mock.reset
 
         def reset_both(instance: object) -> None:
             reset(instance)
             self._reset()
 
+        self._patch.setattr(mock, "reset", reset_both)
+
+    def _follow_moto_4(self, mock: Any) -> None:
+        """It has a mock for each service, which forgets its data as it starts and stops, unless it is told not to."""
+        start, stop = mock.start, mock.stop
+
+        def reset_if_ours(instance: Any) -> None:
+            if getattr(instance.backends, "service_name", "dynamodb") == "dynamodb":
+                self._reset()
+
+        def start_both(instance: Any, reset: bool = True) -> None:
+            start(instance, reset)
+            if reset:
+                reset_if_ours(instance)
+
+        def stop_both(instance: Any, *arguments: bool, **options: bool) -> None:
+            stop(instance, *arguments, **options)
+            removes_data = all([*arguments, *options.values()])
+            if removes_data and not type(instance).nested_count:
+                reset_if_ours(instance)
+
+        self._patch.setattr(mock, "start", start_both)
+        self._patch.setattr(mock, "stop", stop_both)
+
+    def _follow_calls(self) -> None:
+        if self._follows_calls:
+            return
+        from botocore.client import BaseClient
+
+        self._follows_calls = True
+        call = BaseClient._make_api_call
+
         def call_either(client: Any, operation_name: str, api_params: dict[str, Any]) -> Any:
-            if self.database is None or client.meta.endpoint_url != self.database.endpoint:
+            if self.database is None or local_port(client.meta.endpoint_url) != local_port(self.database.endpoint):
                 return call(client, operation_name, api_params)
             if operation_name == "CreateTable":  # beforehand, since a call that fails may still take effect
                 new = {str(api_params.get("TableName"))} - set(self.database.settle())
                 self._created = self._created | new if self.active else self._created - new
             send = partial(call, client, operation_name)
-            return _call_as_moto(self.database, send, operation_name, api_params) if self.active else send(api_params)
+            if not (self.active or self._replaces_local):
+                return send(api_params)
+            self._has_padded = True
+            return _call_as_moto(self.database, send, operation_name, api_params)
 
-        self._patch.setattr(mock, "reset", reset_both)
         self._patch.setattr(BaseClient, "_make_api_call", call_either)
+
+    def as_sent(self, request: str) -> str:
+        """The text of a request that the database has received, without the units that were added here."""
+
+        def unpadded(found: re.Match[str]) -> str:
+            return str(int(found[0]) - HEADROOM) if int(found[0]) > HEADROOM else found[0]
+
+        return re.sub(r'(?<=CapacityUnits": )\d+', unpadded, request) if self._has_padded else request
 
     @property
     def active(self) -> bool:

@@ -44,6 +44,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(TOPOLOGY, "a shipped topology or a file; small has the archive that backups need", default="lean")
     add = parser.getgroup("blackstart").addoption
     add("--blackstart-sweep", action="store_true", help="rerun each test once for each DynamoDB call and fault")
+    add("--blackstart-endpoint", metavar="URL", help="take over the endpoint that tests name: http://localhost:8000")
     add("--blackstart-faults", default="default", metavar="A,B", help="default, all, or names of faults to sweep with")
     add("--blackstart-every-call", action="store_true", help="also sweep repeated calls from the same line")
     add("--blackstart-time-limit", type=float, default=inf, metavar="SECONDS", help="try no more faults after this")
@@ -58,11 +59,14 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     from blackstart._shared.aws.environment import STRANGERS, environment
     from blackstart.testing import Server
 
+    port = _port_to_take_over(early_config)
     # The controller of pytest-xdist gets one too: it imports conftests, and with --pdb it runs the tests.
-    server = early_config.stash[_server] = Server(topology=topology_of(early_config))
+    server = early_config.stash[_server] = Server(region_port=port, topology=topology_of(early_config))
     early_config.add_cleanup(server.close)
     database = early_config.stash[_shared] = moto_of(early_config).database = server.database(*SHARED)
     database.make_default()
+    if port:
+        moto_of(early_config).replace_dynamodb_local()
     for name in STRANGERS:
         os.environ.pop(name, None)
     os.environ |= environment(server.endpoint, region_of(early_config), *SHARED)
@@ -70,14 +74,31 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         from blackstart.sweep.pytest_report import Summary
         from blackstart.sweep.pytest_runs import Reruns
 
-        early_config.pluginmanager.register(Reruns(early_config, database))
-        early_config.pluginmanager.register(Summary(early_config))
+        reruns = Reruns(early_config, database, moto_of(early_config).as_sent)
+        early_config.pluginmanager.register(reruns)
+        early_config.pluginmanager.register(Summary(early_config, reruns.unreported))
+
+
+def _port_to_take_over(config: pytest.Config) -> int:
+    """0 unless the user has named an endpoint."""
+    from blackstart._shared.aws.takeover import port_to_take_over
+    from blackstart.errors import InputError
+
+    given = config.known_args_namespace
+    if not given.blackstart_endpoint:
+        return 0
+    if getattr(given, "numprocesses", None):
+        raise pytest.UsageError("the workers of pytest-xdist cannot share --blackstart-endpoint: add -n 0")
+    try:
+        return port_to_take_over(given.blackstart_endpoint)
+    except InputError as error:
+        raise pytest.UsageError(f"{error.message}. {error.hint}") from None
 
 
 def pytest_configure(config: pytest.Config) -> None:
     marker = "blackstart_sweep(skip=False, accept=()): exempt a test, or accept labels like 'cut-after:UpdateItem'"
     config.addinivalue_line("markers", marker)
-    if config.option.blackstart_sweep and _shared not in config.stash:
+    if (config.option.blackstart_sweep or config.option.blackstart_endpoint) and _shared not in config.stash:
         raise pytest.UsageError("a conftest loads the plug-in too late for a sweep: add -p blackstart.pytest_plugin")
 
 
@@ -101,7 +122,8 @@ def is_on(config: pytest.Config) -> bool:
         value = str(error).rpartition(": ")[2].lower()
     if value not in ON + OFF:
         raise pytest.UsageError(f"blackstart = {value}: must be on or off")
-    return value in ON or bool(config.known_args_namespace.blackstart_sweep)
+    given = config.known_args_namespace
+    return value in ON or bool(given.blackstart_sweep or given.blackstart_endpoint)
 
 
 def region_of(config: pytest.Config) -> str:

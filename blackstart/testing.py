@@ -105,6 +105,7 @@ class Server:
             stderr=subprocess.PIPE,
             text=True,
             env={**os.environ, "XDG_STATE_HOME": self._home.name},
+            process_group=0,  # it must outlive Ctrl-C, for the fixtures that tidy up
         )
         self._about: dict[str, Any] | None = None
 

@@ -285,7 +285,13 @@ components:
         items:
           type: array
           description: empty unless any credentials are accepted
-          items: {properties: {table: {type: string}, before: {type: [object, "null"]}, after: {type: [object, "null"]}}}
+          items:
+            properties:
+              table: {type: string}
+              key: {type: object}
+              before: {type: [object, "null"]}
+              after: {type: [object, "null"]}
+              changes: {type: object, description: "by the id of a call and then by attribute, the values before and after"}
     Snapshot:
       type: object
       additionalProperties:

@@ -7,6 +7,7 @@ import sysconfig
 from pathlib import Path
 from traceback import walk_stack
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 from blackstart.sweep.runs import Origin
 
@@ -25,15 +26,17 @@ class Origins:
         self._root = root
         self._test = root
         self.by_id: dict[str, Origin] = {}
+        self.endpoints: set[str] = set()
+        """Where DynamoDB calls were sent, also by fixtures."""
 
     def begin(self, test: Path) -> None:
         self._test, self.by_id = test, {}
 
     def __call__(self, request: Any, **_: object) -> None:
-        call = request.headers.get("amz-sdk-invocation-id", "")
-        if isinstance(call, bytes):
-            call = call.decode()
-        self.by_id[call] = self._origin()
+        self.by_id[_header(request, "amz-sdk-invocation-id")] = self._origin()
+        if _header(request, "X-Amz-Target").startswith("DynamoDB"):
+            url = urlsplit(request.url)
+            self.endpoints.add(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
 
     def _origin(self) -> Origin:
         """The lines from the SDK's caller up to the first that is not in an installed library."""
@@ -62,6 +65,11 @@ class Origins:
         return "application"
 
 
+def _header(request: Any, name: str) -> str:
+    value = request.headers.get(name, "")
+    return value.decode() if isinstance(value, bytes) else str(value)
+
+
 class Errors:
     """A handler of botocore's events ``after-call`` and ``after-call-error``."""
 
@@ -75,6 +83,11 @@ class Errors:
             self.by_id[call] = exception
         elif "Error" in parsed:
             self.by_id[call] = parsed
+
+    def code_of(self, call: str) -> str:
+        """Empty unless the server has answered with an error."""
+        returned = self.by_id.get(call)
+        return str(returned["Error"].get("Code", "")) if isinstance(returned, dict) else ""
 
     def came_from(self, call: str, error: BaseException | None) -> bool:
         """Whether an error is the one that a call returned, or was raised from it."""

@@ -30,6 +30,7 @@ class Gap(Enum):
     VARYING_CALLS = "the calls of {test} differ from run to run"
     FIRST_RUN_ONLY = "{test} makes some calls only in its first run"
     OWN_FAULTS = "{test} injects faults of its own"
+    OTHER_ENDPOINT = "{test} calls DynamoDB at an endpoint of its own"
     BROKEN_PROCESS = "a fault left the process broken before {test} was fully swept"
     DATABASE_ERROR = "the database could not be prepared for a rerun of {test}"
 
@@ -50,6 +51,8 @@ class Outcome:
     gaps: dict[Gap, str] = field(default_factory=dict)
     """Each with a detail, which may be empty."""
     excused: list[Excused] = field(default_factory=list)
+    done: set[tuple[str, tuple[str, ...]]] = field(default_factory=set)
+    """Each fault that has been tried, with the site of its call."""
 
     def leave(self, gap: Gap, detail: str = "") -> None:
         """Note that something was left untested."""

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import asdict
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import pytest
 
+from blackstart._shared.aws.takeover import local_port
 from blackstart._shared.phrases import counted
 from blackstart.claims import Claim, Decision, Stop
 from blackstart.excuses import Excused
+from blackstart.sweep.causes import Sighting
 from blackstart.sweep.outcome import Finding, Gap, Outcome
-from blackstart.sweep.results import claims_of, conclude, is_accepted, left_out
+from blackstart.sweep.results import claims_of, conclude, left_out, sightings_of
 from blackstart.sweep.wording import describe, summary
 from blackstart.testing import several
 
@@ -35,9 +38,31 @@ def marker_of(item: pytest.Item) -> tuple[bool, list[str]]:
     return bool(marker.kwargs.get("skip")), several(marker.kwargs.get("accept", ()))
 
 
-def attach(report: pytest.TestReport, claims: Sequence[Claim], inapplicable: int = 0) -> None:
-    """Add the claims about a test to its report, as the plain data that xdist can send."""
-    setattr(report, NAME, {"claims": [asdict(claim) for claim in claims], "inapplicable": inapplicable})
+class Result(NamedTuple):
+    """What the sweep of one test adds to the summary."""
+
+    claims: Sequence[Claim] = ()
+    sightings: Sequence[Sighting] = ()
+    inapplicable: int = 0
+    endpoints: Sequence[str] = ()
+    """Others than ours, to which it has sent DynamoDB calls."""
+
+
+def result_of(test: str, outcome: Outcome, accepted: Collection[str], endpoints: Sequence[str] = ()) -> Result:
+    sightings = [sighting for sighting, _ in sightings_of(test, outcome, accepted)]
+    return Result(claims_of(test, outcome, accepted), sightings, outcome.inapplicable, endpoints)
+
+
+def attach(report: pytest.TestReport, result: Result) -> None:
+    """Add a result to a test's report, as the plain data that xdist can send."""
+    plain = {"claims": list(map(asdict, result.claims)), "sightings": list(map(list, result.sightings))}
+    setattr(report, NAME, result._asdict() | plain)
+
+
+def _result_from(fields: dict[str, Any]) -> Result:
+    sightings = [Sighting(*each) for each in fields["sightings"]]
+    claims = list(map(_claim_from, fields["claims"]))
+    return Result(claims, sightings, fields["inapplicable"], fields["endpoints"])
 
 
 def _claim_from(fields: dict[str, Any]) -> Claim:
@@ -45,11 +70,23 @@ def _claim_from(fields: dict[str, Any]) -> Claim:
     return Claim(**{**fields, "excused": excused})
 
 
-def fail_for(report: pytest.TestReport, findings: Sequence[Finding], accepted: Collection[str]) -> None:
-    """Make a test's report fail, unless all findings are accepted."""
-    texts = [_text(finding) for finding in findings if not is_accepted(finding, accepted)]
-    if texts:
-        report.outcome, report.longrepr = "failed", "\n\n".join(texts)
+class Failures:
+    """Makes tests fail for their findings. Each cause is described once in a process."""
+
+    def __init__(self) -> None:
+        self._first: dict[tuple[str, str], Sighting] = {}
+
+    def add_to(self, report: pytest.TestReport, outcome: Outcome, accepted: Collection[str]) -> None:
+        texts = []
+        for sighting, finding in sightings_of(report.nodeid, outcome, accepted):
+            first = self._first.get(sighting.cause)
+            if first is not None and first.harm <= sighting.harm:
+                texts.append(f"{sighting.place} [{sighting.label}]: the same cause as in {first.test}")
+            else:
+                self._first[sighting.cause] = sighting
+                texts.append(_text(finding))
+        if texts:
+            report.outcome, report.longrepr = "failed", "\n\n".join(texts)
 
 
 def _text(finding: Finding) -> str:
@@ -68,11 +105,15 @@ def show_progress(config: pytest.Config, text: str) -> None:
 
 
 class Summary:
-    """The plug-in that sums up a sweep and sets pytest's exit code."""
+    """The plug-in that sums up a sweep and sets pytest's exit code. ``unreported`` gives the results of the tests
+    whose sweep has begun and not ended."""
 
-    def __init__(self, config: pytest.Config) -> None:
+    def __init__(self, config: pytest.Config, unreported: Callable[[], Iterable[Result]]) -> None:
         self._config = config
+        self._unreported = unreported
         self._claims: list[Claim] = []
+        self._sightings: list[Sighting] = []
+        self._endpoints: set[str] = set()
         self._reported = 0
         self._inapplicable = 0
         self._deselected = 0
@@ -98,10 +139,14 @@ class Summary:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if hasattr(report, NAME):
-            result = getattr(report, NAME)
             self._reported += 1
-            self._claims += map(_claim_from, result["claims"])
-            self._inapplicable += result["inapplicable"]
+            self._add(_result_from(getattr(report, NAME)))
+
+    def _add(self, result: Result) -> None:
+        self._claims += result.claims
+        self._sightings += result.sightings
+        self._inapplicable += result.inapplicable
+        self._endpoints.update(result.endpoints)
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         # pytest and xdist also stop themselves this way, with other types.
@@ -113,6 +158,8 @@ class Summary:
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         if hasattr(self._config, "workerinput") or self._config.option.collectonly:
             return
+        for result in self._unreported():
+            self._add(result)
         claims = list(self._claims)
         if self._deselected:
             claims.append(left_out("deselected-tests", counted(self._deselected, "test")))
@@ -132,5 +179,13 @@ class Summary:
             return
         limit = None if self._config.option.verbose > 0 else CASES_SHOWN
         terminalreporter.section("blackstart sweep")
-        for line in summary(self._decision, self._inapplicable, HOW_TO_ACCEPT, limit):
+        for line in summary(self._decision, self._sightings, self._inapplicable, HOW_TO_ACCEPT, limit):
             terminalreporter.line(line)
+        for endpoint in sorted(self._endpoints):
+            terminalreporter.line(self._advice_on(endpoint))
+
+    def _advice_on(self, endpoint: str) -> str:
+        if not local_port(endpoint):
+            return f"Calls to {endpoint} cannot be swept. Let those clients name no endpoint, or one on localhost."
+        command = shlex.join(["pytest", *self._config.invocation_params.args, f"--blackstart-endpoint={endpoint}"])
+        return f"To sweep the calls to {endpoint}, stop what listens there, and run:\n  {command}"

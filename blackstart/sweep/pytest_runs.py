@@ -7,21 +7,24 @@ from __future__ import annotations
 
 import signal
 import threading
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import pairwise
+from math import inf
 from traceback import walk_tb
 from typing import Any, Final, cast
 
 import pytest
 from _pytest.runner import runtestprotocol
 
+from blackstart._shared.aws.takeover import local_port
 from blackstart.errors import InputError
 from blackstart.excuses import Excuse
 from blackstart.sweep.origins import Errors, Origins
 from blackstart.sweep.outcome import Gap, Outcome
-from blackstart.sweep.pytest_report import attach, fail_for, marker_of, show_progress
-from blackstart.sweep.results import claims_of, left_out
+from blackstart.sweep.pytest_report import Failures, Result, attach, marker_of, result_of, show_progress
+from blackstart.sweep.results import left_out
 from blackstart.sweep.runs import Call, Origin, Run, Trial, recording, timeout_for
 from blackstart.sweep.search import Sweep
 from blackstart.testing import BlackstartError, Database
@@ -31,15 +34,21 @@ BROKEN_TIMEOUT_S: Final = 60.0
 
 
 class Reruns:
-    """The plug-in that runs the tests of a sweep."""
+    """The plug-in that runs the tests of a sweep. ``as_sent`` undoes what we have changed in the text of a request."""
 
-    def __init__(self, config: pytest.Config, database: Database) -> None:
+    def __init__(self, config: pytest.Config, database: Database, as_sent: Callable[[str], str]) -> None:
         given = config.known_args_namespace
         try:
             self._sweep = Sweep(given.blackstart_faults, given.blackstart_time_limit, given.blackstart_every_call)
         except InputError as error:
             raise pytest.UsageError(str(error)) from None
         self._database = database
+        self._as_sent = as_sent
+        self._failures = Failures()
+        self._outcomes: dict[pytest.Item, Outcome] = {}
+        """Of the tests that have not been reported yet."""
+        self._is_silent = False
+        """Whether the present run's reports are thrown away."""
         self._origins = Origins(config.rootpath)
         self._errors = Errors()
         self._broken_by = ""
@@ -59,40 +68,85 @@ class Reruns:
                 BUILTIN_HANDLERS.append(handler)
                 config.add_cleanup(partial(BUILTIN_HANDLERS.remove, handler))
 
+    def unreported(self) -> Iterator[Result]:
+        for item, outcome in self._outcomes.items():
+            yield result_of(item.nodeid, outcome, _accepted_by(item))
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
+        option = session.config.option
+        is_alone = not hasattr(session.config, "workerinput") and not getattr(option, "numprocesses", None)
+        will_run = not option.collectonly and (option.continue_on_collection_errors or not session.testsfailed)
+        if option.blackstart_time_limit < inf and is_alone and will_run:
+            self._survey(session.items)
+        return (yield)
+
+    def _survey(self, items: list[pytest.Item]) -> None:
+        """Go through all tests once beforehand, with one fault for each calling line."""
+        start = self._database.snapshot()
+        for item, following in pairwise([*items, None]):
+            assert item is not None
+            is_last = self._sweep.is_over or bool(self._broken_by)
+            if not is_last:
+                self._survey_one(item)
+            with suppress(Exception):  # the run that is reported will meet it again
+                item.session._setupstate.teardown_exact(None if is_last else following)
+            if is_last:
+                break
+        self._database.restore(start)
+
+    def _survey_one(self, item: pytest.Item) -> None:
+        self._start, self._timeout_s = self._database.snapshot(), 0.0
+        faults = self._database.faults_injected
+        reports = self._play(item, None, is_silent=True)
+        has_passed = not self._run.failure and all(report.passed for report in reports)
+        is_exempt, _ = marker_of(item)
+        if has_passed and not is_exempt and self._run.calls and faults == self._database.faults_injected:
+            self._search(item, reports[1].duration, self._sweep.survey)
+
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool:
-        exempt, accepted = marker_of(item)
-        accepted += item.config.option.blackstart_accept
+        exempt, accepted = marker_of(item)[0], _accepted_by(item)
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         self._start = self._database.snapshot()
         self._timeout_s = BROKEN_TIMEOUT_S if self._broken_by else 0.0
         faults = self._database.faults_injected
         reports = self._play(item, None)
-        outcome = Outcome()
+        outcome = self._outcomes.setdefault(item, Outcome())
+        endpoints = self._other_endpoints()
         exclusions = []
         if self._broken_by and any(report.failed for report in reports):
-            outcome = self._spare(item, reports)
+            self._spare(item, reports, outcome)
         elif exempt:
             exclusions.append(left_out("exempt-tests", item.nodeid))
         elif any(report.skipped for report in reports):
             exclusions.append(left_out("skipped-tests", item.nodeid))
-        elif any(report.failed for report in reports):
+        elif any(report.failed for report in reports) or self._run.failure:  # as in a subtest
             outcome.leave(Gap.FAILING_TEST)
         elif self._run.calls and faults != self._database.faults_injected:
             outcome.leave(Gap.OWN_FAULTS)
         elif self._run.calls:
-            outcome = self._search(item, reports[1].duration)
-            fail_for(reports[1], outcome.findings, accepted)
+            self._search(item, reports[1].duration, self._sweep.search)
+        self._failures.add_to(reports[-2], outcome, accepted)
+        if endpoints and not exclusions:
+            outcome.leave(Gap.OTHER_ENDPOINT, ", ".join(endpoints))
         rest = pytest.CallInfo.from_call(partial(item.session._setupstate.teardown_exact, nextitem), "teardown")
         if rest.excinfo is not None:
             reports[-1] = pytest.TestReport.from_item_and_call(item, rest)
             outcome.leave(Gap.FAILING_TEST)
-        attach(reports[-1], claims_of(item.nodeid, outcome, accepted) + exclusions, outcome.inapplicable)
+        result = result_of(item.nodeid, self._outcomes.pop(item), accepted, endpoints)
+        attach(reports[-1], result._replace(claims=[*result.claims, *exclusions]))
         for report in reports:
             item.ihook.pytest_runtest_logreport(report=report)
         item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
         return True
 
-    def _spare(self, item: pytest.Item, reports: list[pytest.TestReport]) -> Outcome:
+    def _other_endpoints(self) -> list[str]:
+        """Those that have been called since this was last asked."""
+        called, self._origins.endpoints = self._origins.endpoints, set()
+        ours = {local_port(url) for url in (self._database.endpoint, *self._database.server.endpoints.values())}
+        return sorted(url for url in called if local_port(url) not in ours)
+
+    def _spare(self, item: pytest.Item, reports: list[pytest.TestReport], outcome: Outcome) -> None:
         """Report a test that fails in a broken process as skipped."""
         reason = f"a fault in {self._broken_by} left the process broken"
         for report in reports:
@@ -100,31 +154,31 @@ class Reruns:
                 report.outcome = "skipped"
                 report.longrepr = (str(item.path), (item.location[1] or 0) + 1, reason)
         excused = Excuse.PROCESS_ALREADY_BROKEN.of(f"after {reason}, {self._run.failure or 'the test failed'}")
-        return Outcome(gaps={Gap.BROKEN_PROCESS: ""}, excused=[excused])
+        outcome.leave(Gap.BROKEN_PROCESS)
+        outcome.excused.append(excused)
 
-    def _search(self, item: pytest.Item, usual_s: float) -> Outcome:
+    def _search(self, item: pytest.Item, usual_s: float, search: Callable[..., object]) -> None:
         def rerun(trial: Trial | None) -> Run:
             self._database.restore(self._start)
-            self._play(item, trial)
+            self._play(item, trial, is_silent=True)
             return self._run
 
         if cancel := getattr(item.ihook, "pytest_timeout_cancel_timer", None):
             cancel(item=item)  # pytest-timeout's limit is meant for one run
         self._timeout_s = timeout_for(usual_s)
-        outcome = Outcome()
+        outcome = self._outcomes.setdefault(item, Outcome())
         try:
             end = self._database.snapshot()
-            outcome = self._sweep.search(self._run, rerun, partial(show_progress, item.config))
+            search(self._run, rerun, partial(show_progress, item.config), outcome)
             self._database.restore(end)  # later tests may build on it
         except BlackstartError as error:
             outcome.leave(Gap.DATABASE_ERROR, str(error))
         if any(finding.lasting for finding in outcome.findings):
             self._broken_by = item.nodeid
         show_progress(item.config, "")
-        return outcome
 
-    def _play(self, item: pytest.Item, trial: Trial | None) -> list[pytest.TestReport]:
-        self._run, self._trial = Run(), trial
+    def _play(self, item: pytest.Item, trial: Trial | None, *, is_silent: bool = False) -> list[pytest.TestReport]:
+        self._run, self._trial, self._is_silent = Run(), trial, is_silent
         # With its parent as the next item, only the test's own fixtures are torn down.
         return runtestprotocol(item, log=False, nextitem=cast(pytest.Item, item.parent))
 
@@ -148,7 +202,8 @@ class Reruns:
     def _as_seen_here(self, call: Call) -> Call:
         """A call that the server logged, with what only its client knows."""
         origin = self._origins.by_id.get(call.id, Origin())
-        return call._replace(origin=origin, failed=call.id in self._errors.by_id)
+        failed, error = call.id in self._errors.by_id, self._errors.code_of(call.id)
+        return call._replace(origin=origin, request=self._as_sent(call.request), failed=failed, error=error)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:
@@ -161,7 +216,13 @@ class Reruns:
             self._run.failure = f"the test failed{where}: {summary}"
             if self._trial is not None and (disturbed := self._trial.call_in(self._run)):
                 self._run.error_reported = self._errors.came_from(disturbed.id, call.excinfo.value)
+        if self._is_silent and report.failed and call.when == "call":
+            report.outcome = "passed"  # pytest publishes a subtest's report at once
         return report
+
+
+def _accepted_by(item: pytest.Item) -> list[str]:
+    return [*marker_of(item)[1], *item.config.option.blackstart_accept]
 
 
 @contextmanager

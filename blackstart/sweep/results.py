@@ -13,6 +13,7 @@ from typing import Final
 from blackstart._shared.phrases import counted
 from blackstart.claims import Claim, Decision, Stop, decide
 from blackstart.excuses import Excused
+from blackstart.sweep.causes import Sighting, harm_of, sighting_of
 from blackstart.sweep.outcome import Finding, Outcome
 
 TRIED: Final = "faults-tried"
@@ -51,6 +52,16 @@ def is_accepted(finding: Finding, accepted: Collection[str]) -> bool:
     fault, operation = finding.trial.fault, finding.trial.call.operation
     names = {label_of(finding), fault, operation, f"{fault} {operation}"}
     return not names.isdisjoint(accepted)
+
+
+def sightings_of(test: str, outcome: Outcome, accepted: Collection[str]) -> list[tuple[Sighting, Finding]]:
+    """The findings that are not accepted, worst first, and only the worst of each cause."""
+    worst: dict[tuple[str, str], tuple[Sighting, Finding]] = {}
+    for finding in sorted(outcome.findings, key=harm_of):
+        if not is_accepted(finding, accepted):
+            sighting = sighting_of(finding, label_of(finding), test)
+            worst.setdefault(sighting.cause, (sighting, finding))
+    return list(worst.values())
 
 
 def _refuted(finding: Finding, accepted: Collection[str]) -> Claim:

@@ -28,6 +28,8 @@ class Call(NamedTuple):
     origin: Origin = Origin()
     failed: bool = False
     """The SDK is known to have raised an error."""
+    error: str = ""
+    """Its code, if the server has sent it."""
 
     @property
     def site(self) -> tuple[str, ...]:
@@ -63,7 +65,7 @@ class Trial(NamedTuple):
 class Run:
     calls: list[Call] = field(default_factory=list)
     items: list[dict[str, Any]] = field(default_factory=list)
-    """Each written item's ``table``, and its state ``before`` and ``after`` the run."""
+    """Each written item's ``table`` and ``key``, its state ``before`` and ``after``, and each call's ``changes``."""
     problems: list[str] = field(default_factory=list)
     """What :meth:`Database.check` finds."""
     doubt: str = ""

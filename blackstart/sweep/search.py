@@ -16,6 +16,10 @@ from blackstart.sweep.runs import Call, Run, Trial
 from blackstart.testing import BlackstartError
 
 GROUPS: Final = {"default": RETRIED, "all": tuple(FAULTS)}
+ONCE_ONLY: Final = ("CreateTable", "DeleteTable")
+"""Their retry meets "already exists" or "not found", which few would mend in code that sets tables up."""
+
+IsDue = Callable[[Trial], bool]
 
 
 def now() -> float:
@@ -37,21 +41,44 @@ class Sweep:
         self._faults = dict.fromkeys(names)
         self._deadline = now() + limit_s
         self._every_call = every_call
+        self._surveyed: set[tuple[str, ...]] = set()
 
-    def search(self, first: Run, rerun: Rerun, progress: Callable[[str], None]) -> Outcome:
-        """Sweep a test whose ``first`` run passed. ``rerun`` runs it from the same state, with a fault or without."""
-        outcome = Outcome()
-        if not any(self._trials(first)):
-            return outcome
-        if now() > self._deadline:
+    @property
+    def is_over(self) -> bool:
+        return now() > self._deadline
+
+    def survey(self, first: Run, rerun: Rerun, progress: Callable[[str], None], outcome: Outcome) -> None:
+        """Try one fault at each line that no earlier survey has met, so that a time limit leaves out no line for the
+        sake of another's second fault. :meth:`search` tries the rest."""
+
+        def is_new(trial: Trial) -> bool:
+            return trial.call.site not in self._surveyed
+
+        self._sweep(first, rerun, progress, outcome, is_new)
+
+    def search(
+        self, first: Run, rerun: Rerun, progress: Callable[[str], None], outcome: Outcome | None = None
+    ) -> Outcome:
+        """Sweep a test whose ``first`` run passed. ``rerun`` runs it from the same state, with a fault or without.
+        Results are added to ``outcome`` as they come."""
+        outcome = outcome or Outcome()
+        earlier = set() if self._every_call else set(outcome.done)
+        self._sweep(first, rerun, progress, outcome, lambda trial: (trial.fault, trial.call.site) not in earlier)
+        return outcome
+
+    def _sweep(
+        self, first: Run, rerun: Rerun, progress: Callable[[str], None], outcome: Outcome, is_due: IsDue
+    ) -> None:
+        if not any(map(is_due, self._trials(first))):
+            return
+        if self.is_over:
             outcome.leave(Gap.TIME_LIMIT)
-            return outcome
+            return
         try:
             if usual := self._usual_runs(first, rerun, outcome):
-                self._try_all(usual, rerun, progress, outcome)
+                self._try_all(usual, rerun, progress, outcome, is_due)
         except BlackstartError as error:
             outcome.leave(Gap.DATABASE_ERROR, str(error))
-        return outcome
 
     def _usual_runs(self, first: Run, rerun: Rerun, outcome: Outcome) -> list[Run]:
         """Two undisturbed runs that pass and make the same calls, or none if the test gives no such runs."""
@@ -71,24 +98,28 @@ class Sweep:
             outcome.leave(Gap.FIRST_RUN_ONLY)
         return usual
 
-    def _try_all(self, usual: list[Run], rerun: Rerun, progress: Callable[[str], None], outcome: Outcome) -> None:
+    def _try_all(
+        self, usual: list[Run], rerun: Rerun, progress: Callable[[str], None], outcome: Outcome, is_due: IsDue
+    ) -> None:
         judge = Judge(usual, rerun, outcome)
         trials = list(self._trials(usual[0]))
-        done = set()
         for number, trial in enumerate(trials, 1):
-            if (trial.fault, trial.call.site) in done:
+            if not is_due(trial):
+                continue
+            if (trial.fault, trial.call.site) in outcome.done and not self._every_call:
                 outcome.same_line += 1
                 continue
             if judge.obstacle is not None:
                 outcome.leave(judge.obstacle)
                 break
-            if now() > self._deadline:
+            if self.is_over:
                 outcome.leave(Gap.TIME_LIMIT)
                 break
             progress(f"{number}/{len(trials)} {trial.fault} {trial.call.operation}")
-            applied = judge.attempt(trial)
-            if applied and trial.call.origin.lines and not self._every_call:
-                done.add((trial.fault, trial.call.site))
+            if judge.attempt(trial):
+                self._surveyed.add(trial.call.site)
+                if trial.call.origin.lines:
+                    outcome.done.add((trial.fault, trial.call.site))
         judge.finish()
 
     def _trials(self, run: Run) -> Iterator[Trial]:
@@ -98,7 +129,8 @@ class Sweep:
             if not _is_eligible(call):
                 continue
             for fault in self._faults:
-                if call.operation in FAULTS[fault]:
+                is_moot = fault == "cut-after" and call.operation in ONCE_ONLY and not self._every_call
+                if call.operation in FAULTS[fault] and not is_moot:
                     yield Trial(fault, call, counts[call.operation])
 
 

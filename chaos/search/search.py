@@ -13,7 +13,7 @@ from chaos.search.player import Play, Player
 from chaos.search.record import Record, coverage_of
 from chaos.search.result import Inconclusive, Violation
 from chaos.search.schedules import Playbooks, Schedule, schedule_of
-from chaos.search.shrinking import Failure, PlaybookShrinker
+from chaos.search.shrinking import Failure, PlaybookShrinker, substitutes_in
 from reports.phrases import counted, listed, span
 from reports.rundir import RunDir, Verdict
 
@@ -137,7 +137,8 @@ class Search:
             return Failure(candidate, play.verdict, str(play.run.path)) if self._recurs(violation, play) else None
 
         save = partial(self._save, violation)
-        shrinker = PlaybookShrinker(first, violation.kind, prepared.subject.fault_space.groups, attempt, save)
+        space = prepared.subject.fault_space
+        shrinker = PlaybookShrinker(first, violation.kind, space.groups, attempt, save, substitutes_in(prepared, space))
         shrinker.shrink()
         if repeats:
             self._settle_on_one(violation, shrinker.candidates(), repeats)

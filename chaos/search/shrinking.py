@@ -7,18 +7,21 @@ the steps that only tidy up must fail twice, and the larger schedules are kept f
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from random import Random
 from typing import NamedTuple
 
 from blackstart.nodes import GroupView
+from chaos.planning.prepare import Prepared
+from chaos.planning.random_faults import Drawer, Drawn, FaultSpace
 from chaos.playbook import TargetSpec
-from chaos.search.schedules import Schedule, Strike, without_idle_time
+from chaos.search.schedules import Schedule, Strike, schedule_of, without_idle_time
 from chaos.search.shrinker import Shrinker
 from reports.rundir import FaultRecord, Verdict
 from reports.violations import violation_times
 
 PLAYS_MAX = 30
 SINGLES_MAX = 3
-SHORTEST_S, LONGER_S = 2.0, 3.0
+SHORTEST_S, LONGER_S, SUBSTITUTE_S = 2.0, 3.0, 6.0
 FALLBACKS_MAX = 2
 
 
@@ -32,7 +35,7 @@ class Failure(NamedTuple):
 
 class PlaybookShrinker(Shrinker[Schedule, Strike]):
     """``attempt`` plays a candidate, and returns None unless the same kind of violation recurs. ``on_smaller`` is told
-    of each failure that is smaller than the last."""
+    of each failure that is smaller than the last. ``substitutes`` are tried if no fault of the schedule is enough."""
 
     confirmations = 2
 
@@ -43,6 +46,7 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
         groups: Sequence[GroupView],
         attempt: Callable[[Schedule], Failure | None],
         on_smaller: Callable[[Failure], None],
+        substitutes: Sequence[Strike] = (),
     ) -> None:
         self.failures = [_as_played(first)]
         """Ever smaller."""
@@ -51,6 +55,7 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
         self._groups = groups
         self._attempt = attempt
         self._on_smaller = on_smaller
+        self._substitutes = substitutes
         self._latest: Failure | None = None
 
     def actions(self) -> Schedule:
@@ -92,6 +97,23 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
                 alone = alone.but(when=None)  # only another fault brings that about
             if self.keep(self.with_actions([alone])):
                 return
+        for strike in self._substitutes[:SINGLES_MAX]:
+            if self.keep([strike]):
+                return
+
+
+def substitutes_in(prepared: Prepared, space: FaultSpace) -> list[Strike]:
+    """One fault of each survivable kind that a schedule lacks, at its likeliest target. Several faults may have done by
+    luck, and for a moment, what one of another kind does every time."""
+    nodes, playbook = prepared.plan.nodes, prepared.playbook
+    drawer = Drawer(nodes, nodes, playbook.safety.budget, space, Random(prepared.seed))
+    used = {strike.action.action for strike in schedule_of(playbook)}
+    strikes = []
+    for kind in space.survives:
+        if kind.action not in used and not kind.fault.permanent:
+            aim = max(drawer.aims(kind), key=lambda aim: aim.weight)
+            strikes.append(Strike(Drawn(kind, aim, 0.0, SUBSTITUTE_S).as_action(1), aim.spec))
+    return strikes
 
 
 def _longer(strike: Strike) -> Strike:

@@ -20,7 +20,7 @@ from blackstart._shared.aws.environment import STRANGERS
 from blackstart.errors import InputError
 from blackstart.seed_files import packed_option
 from blackstart.sweep.outcome import Gap, Outcome
-from blackstart.sweep.results import claims_of, conclude, is_accepted
+from blackstart.sweep.results import claims_of, conclude, sightings_of
 from blackstart.sweep.runs import Run, Trial, recording, timeout_for
 from blackstart.sweep.search import Sweep, now
 from blackstart.sweep.wording import describe, summary
@@ -76,11 +76,12 @@ def sweep(
 
 def _report(outcome: Outcome, accepted: list[str]) -> int:
     """Print the findings and the verdict, and return the exit code."""
-    for finding in outcome.findings:
-        if not is_accepted(finding, accepted):
-            print(describe(finding, f"To repeat it: POST /api-faults {json.dumps(finding.trial.rule)}"))
+    found = sightings_of("", outcome, accepted)
+    for _, finding in found:
+        print(describe(finding, f"To repeat it: POST /api-faults {json.dumps(finding.trial.rule)}"))
     decision = conclude(claims_of("the command", outcome, accepted))
-    for line in summary(decision, outcome.inapplicable, "To accept a label, use --accept LABEL."):
+    sightings = [sighting for sighting, _ in found]
+    for line in summary(decision, sightings, outcome.inapplicable, "To accept a label, use --accept LABEL."):
         print(line)
     return decision.exit_code
 

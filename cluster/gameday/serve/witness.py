@@ -92,6 +92,8 @@ class WitnessedAccount:
     decisions: list[WitnessedDecision] = field(default_factory=list)
     transactions: dict[tuple[bytes, int], Origin] = field(default_factory=dict)
     """By item key and timestamp, which are all that a leader has when it applies a transaction."""
+    key_names: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """By table, which may be gone when its items are asked for."""
     size: int = 0
     too_large: bool = False
 
@@ -181,12 +183,21 @@ class Witness:
             return
         size = DECISION_BYTES + len(decision.before or b"")  # ``after`` is shared with the next ``before``
         known.decisions.append(decision)
+        if not known.key_names.get(decision.table):
+            known.key_names[decision.table] = self._key_names(decision.table)
         known.size += size
         self._size += size
         if self._size > BYTES_MAX:
             largest = max(self._accounts.values(), key=lambda each: each.size)
             self._size -= largest.size
             largest.decisions, largest.transactions, largest.size, largest.too_large = [], {}, 0, True
+
+    def _key_names(self, table: str) -> tuple[str, ...]:
+        """From a router that has passed on a request for the table."""
+        for node in self._running.values():
+            if isinstance(node.role, Router) and (cached := node.role.routes.table(table)) is not None:
+                return cached.schema.key.names
+        return ()
 
     def _watch_replica(self, replica: Replica) -> None:
         spec = replica.spec
@@ -260,17 +271,17 @@ class Witness:
         return WitnessVerdict(judged_count, problems, "; ".join(doubts))
 
     def changed_items(self, access_key: str) -> list[dict[str, Any]]:
-        """Each item that an account's calls wrote, before the first and after the last of them."""
-
-        def item(image: bytes | None) -> msgspec.Raw:
-            return msgspec.Raw(body(image) or b"null")
-
+        """Each item that an account's calls wrote: before the first and after the last, and what each call changed."""
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
-        return [
-            {"table": own_name(each[0].table), "before": item(each[0].before), "after": item(each[-1].after)}
-            for each in writes_by_item(known.decisions)
-            if each
-        ]
+        items = []
+        for writes in filter(None, writes_by_item(known.decisions)):
+            table = writes[0].table
+            before, after = _decoded(writes[0].before), _decoded(writes[-1].after)
+            some_state = next(filter(None, [before, *(_decoded(one.after) for one in writes)]), {})
+            key = {name: some_state[name] for name in known.key_names.get(table, ()) if name in some_state}
+            changed = _changes_by_call(writes)
+            items.append({"table": own_name(table), "key": key, "before": before, "after": after, "changes": changed})
+        return items
 
     def _read(self, item: tuple[str, bytes], table: str) -> bool:
         """Read an item at its leader, which records the read. False if the table was dropped. Raises
@@ -324,6 +335,24 @@ def writes_by_item(decisions: list[WitnessedDecision]) -> Iterator[list[Witnesse
         writes = (one for one in reversed(done) if one.origin.call and one.kind not in READS)
         requests = (list(same) for _, same in groupby(writes, key=lambda one: one.origin.request))
         yield [msgspec.structs.replace(same[0], after=same[-1].after) for same in requests]
+
+
+def _decoded(image: bytes | None) -> dict[str, Any] | None:
+    return None if image is None else dict(msgspec.json.decode(image_body(image)))
+
+
+def _changes_by_call(writes: list[WitnessedDecision]) -> dict[str, dict[str, list[Any]]]:
+    """For each call, the attributes that its attempts changed, with their values before and after."""
+    states: dict[str, tuple[bytes | None, bytes | None]] = {}
+    for one in writes:
+        first, _ = states.get(one.origin.call, (one.before, None))
+        states[one.origin.call] = first, one.after
+    changed = {}
+    for call, images in states.items():
+        before, after = (_decoded(image) or {} for image in images)
+        names = [name for name in before | after if before.get(name) != after.get(name)]
+        changed[call] = {name: [before.get(name), after.get(name)] for name in names}
+    return changed
 
 
 def done_twice(writes: list[WitnessedDecision]) -> Iterator[str]:

@@ -108,6 +108,17 @@ def test_two_faults_that_are_both_needed_stay(tmp_path):
     assert sorted(strike.action.action for strike in saved(record)) == ["crash", "pause"]
 
 
+def test_one_fault_of_another_kind_takes_the_place_of_several(tmp_path):
+    def judge(schedule):
+        kinds = {strike.action.action for strike in schedule}
+        is_enough = kinds == {"crash", "pause"} or (kinds, len(schedule)) == ({"partition"}, 1)
+        return schedule[-1] if is_enough else "passed"
+
+    record, _ = search(tmp_path, judge)
+    assert record.violation.first_faults > 1
+    assert [strike.action.action for strike in saved(record)] == ["partition"]
+
+
 def test_a_schedule_that_failed_by_luck_gives_way_to_a_larger_one(tmp_path):
     lucky = itertools.count()
 

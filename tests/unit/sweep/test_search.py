@@ -1,6 +1,7 @@
 """What counts as a finding, over scripted runs."""
 
 from dataclasses import replace
+from functools import partial
 from math import inf
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from blackstart.claims import excused_by
 from blackstart.errors import InputError
 from blackstart.sweep.faults import FAULTS
+from blackstart.sweep.outcome import Outcome
 from blackstart.sweep.results import claims_of, conclude
 from blackstart.sweep.runs import Call, Origin, Run
 from blackstart.sweep.search import Sweep
@@ -184,3 +186,20 @@ def test_routers_accept_all_that_a_sweep_tries():
 def test_an_unknown_fault_is_refused():
     with pytest.raises(InputError, match="no fault 'lost'"):
         Sweep("default,lost", inf)
+
+
+def test_a_survey_tries_each_line_once_and_the_search_the_rest():
+    other = PUT._replace(origin=Origin(("shop.py:2",), "application"))
+    both, tried = replace(OK, calls=[PUT, other]), []
+
+    def rerun(run, trial):
+        if trial is not None:
+            tried.append((trial.fault, *trial.call.origin.lines))
+        return run
+
+    sweep, outcome = Sweep("cut-after,throttled", inf), Outcome()
+    sweep.survey(OK, partial(rerun, OK), lambda text: None, Outcome())
+    sweep.survey(both, partial(rerun, both), lambda text: None, outcome)
+    assert tried == [("cut-after", "shop.py:1"), ("cut-after", "shop.py:2")]
+    sweep.search(both, partial(rerun, both), lambda text: None, outcome)
+    assert tried[2:] == [("cut-after", "shop.py:1"), ("throttled", "shop.py:1"), ("throttled", "shop.py:2")]

@@ -36,5 +36,18 @@ def load_all(table, keys):
     return [by_key[key] for key in keys]
 
 
+def remove(table, key):
+    table.delete_item(Key={"pk": key}, ConditionExpression="attribute_exists(pk)")
+
+
+def create(dynamodb, name="orders"):
+    return dynamodb.create_table(
+        TableName=name,
+        KeySchema=[{"AttributeName": "pk", "KeyType": "HASH"}],
+        AttributeDefinitions=[{"AttributeName": "pk", "AttributeType": "S"}],
+        ProvisionedThroughput={"ReadCapacityUnits": 1, "WriteCapacityUnits": 1},
+    )
+
+
 def log(table):
     table.put_item(Item={"pk": str(uuid.uuid4()), "at": int(time.time())})

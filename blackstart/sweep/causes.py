@@ -1,0 +1,103 @@
+"""Groups findings by their cause, ranks the causes, and knows the usual remedy for each. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+from blackstart.sweep.faults import CHANGES
+from blackstart.sweep.outcome import Finding
+
+STATEMENT: Final = re.compile(r'"(?:TableName|\w*Expression|Statement)": "[^"]*"')
+"""The parts of a request that are the same for all calls from one line."""
+RETRY: Final = "Let the SDK retry (max_attempts above 1), or repeat the call yourself."
+REPEATABLE: Final = (
+    "Make the write safe to repeat: a transaction with an idempotency token (ClientRequestToken), or a condition on an "
+    "id of this operation that the write stores in the item."
+)
+OWN_WRITE: Final = (
+    "Let the condition recognise its own write: store a token of this call in the item, and add 'OR token = :token'. "
+    "Or, when the condition fails, read the item with ConsistentRead=True and see whose write it is."
+)
+OWN_DELETION: Final = "When the condition fails and the item is gone, take the deletion for done."
+OLD_VALUES: Final = "The retry returns what the first attempt has left. Do not decide by the old values alone."
+BY_FAULT: Final = {
+    "unprocessed": "Send UnprocessedItems or UnprocessedKeys again, with a back-off, until none are left.",
+    "conflict": "Catch the conflict, and repeat the call after a pause.",
+    "stale": "Read with ConsistentRead=True. A global index has no consistent reads: read the table, or wait.",
+}
+
+
+class Harm(IntEnum):
+    """Worst first."""
+
+    WORK_DONE_TWICE = 0
+    BROKEN_PROCESS = 1
+    WRONG_ANSWER = 2
+    EXCEPTION = 3
+
+    @property
+    def in_words(self) -> str:
+        return self.name.lower().replace("_", " ")
+
+
+class Sighting(NamedTuple):
+    """A finding in one test, as the plain data that pytest-xdist can send."""
+
+    harm: int
+    place: str
+    remedy: str
+    label: str
+    test: str
+
+    @property
+    def cause(self) -> tuple[str, str]:
+        """Findings have one cause if one change in one place mends them."""
+        return self.place, self.remedy
+
+
+def sighting_of(finding: Finding, label: str, test: str) -> Sighting:
+    return Sighting(int(harm_of(finding)), _place_of(finding), remedy_for(finding), label, test)
+
+
+def by_cause(sightings: Iterable[Sighting]) -> list[list[Sighting]]:
+    """The sightings of each cause. Both are sorted worst first."""
+    causes: dict[tuple[str, str], list[Sighting]] = {}
+    for sighting in sorted(sightings, key=lambda sighting: sighting.harm):
+        causes.setdefault(sighting.cause, []).append(sighting)
+    return list(causes.values())
+
+
+def harm_of(finding: Finding) -> Harm:
+    run = finding.run
+    if run.problems:
+        return Harm.WORK_DONE_TWICE
+    if finding.lasting:
+        return Harm.BROKEN_PROCESS
+    if not run.failure or re.search(r"AssertionError|: assert |DID NOT RAISE", run.failure):
+        return Harm.WRONG_ANSWER
+    return Harm.EXCEPTION
+
+
+def remedy_for(finding: Finding) -> str:
+    fault, call = finding.trial.fault, finding.trial.call
+    if fault in BY_FAULT:
+        return BY_FAULT[fault]
+    if fault != "cut-after" or call.operation not in CHANGES:
+        return RETRY
+    if finding.run.problems:
+        return REPEATABLE
+    if "Condition" in call.request or '"Expected"' in call.request or call.error == "ConditionalCheckFailedException":
+        return OWN_DELETION if call.operation == "DeleteItem" else OWN_WRITE
+    if "_OLD" in call.request:
+        return OLD_VALUES
+    return RETRY if call.failed else REPEATABLE
+
+
+def _place_of(finding: Finding) -> str:
+    call = finding.trial.call
+    if call.origin.lines:
+        return f"{call.operation} at {call.origin.lines[0]}"
+    return f"{call.operation} with {', '.join(STATEMENT.findall(call.request)) or 'any request'}"

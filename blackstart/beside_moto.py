@@ -1,8 +1,8 @@
 """Gives suites that were written for moto what they rely on, while moto serves their other services.
 
 moto ignores requests to loopback, so DynamoDB's reach the cluster. Inside ``mock_aws``, changes of tables and indexes
-are complete at once, small provisioned tables are not throttled, and tables disappear when moto resets its data.
-Suites that were written for DynamoDB Local rely on the first two everywhere.
+are complete at once, small provisioned tables are not throttled, ``ItemCount`` is current, and tables disappear when
+moto resets its data. Suites that were written for DynamoDB Local rely on the first three everywhere.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
@@ -138,7 +139,16 @@ def _call_as_moto(database: Database, send: Callable[[Any], Any], operation: str
         database.settle()
     if operation == "CreateTable" and "TableDescription" in answer:  # a stubbed answer may be empty
         answer["TableDescription"]["TableStatus"] = "ACTIVE"
+    if operation == "DescribeTable" and "Table" in answer and not database.faults_injected:
+        _count_items(database, answer["Table"])
     return answer
+
+
+def _count_items(database: Database, description: dict[str, Any]) -> None:
+    from blackstart.testing import BlackstartError
+
+    with suppress(BlackstartError, KeyError):  # too much for a snapshot, or a table that is going
+        description["ItemCount"] = len(database.snapshot()[description["TableName"]].get("items", ()))
 
 
 def _with_units(value: Any, more: int) -> Any:

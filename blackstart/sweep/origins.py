@@ -47,10 +47,11 @@ class Origins:
             if frame.f_code.co_name in FIXTURES:
                 return Origin(by="fixture")
             package = frame.f_globals.get("__name__", "").partition(".")[0]
-            if not in_library or package in SDKS:
-                continue  # a fixture may still be further up
             file = frame.f_code.co_filename
             _, installed, shown = file.rpartition("-packages/")
+            is_under_test = package != "blackstart" and not installed and file.startswith(f"{self._root}/")
+            if not in_library or (package in SDKS and not is_under_test):
+                continue  # a fixture may still be further up
             if not installed and file.startswith((STANDARD_LIBRARY, "<")):
                 continue
             shown = shown.removeprefix(f"{self._root}/")

@@ -32,6 +32,7 @@ def test_remove(table):
     table.put_item(Item={"pk": "a"})
     table.put_item(Item={"pk": "b"})
     shop.remove(table, "b")
+    assert resource().Table("orders").item_count == 1
 
 
 def test_set_up():

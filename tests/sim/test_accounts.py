@@ -242,7 +242,10 @@ def test_tables_that_come_and_go_leave_no_log_and_are_forgotten() -> None:
     scene.sim.run_for(2)
     for name, node in scene.nodes.items():
         log = scene.sim.nodes[name].disk.memory.log.contents.values()
-        assert sum(file.size for file in log) < 200 << 10, name
+        # The catalog keeps the tail of its log, as every group does. The rest is the segment that is being written.
+        is_admin = isinstance(node.role, ControlPlaneNode)
+        tail_bytes = sum(replica.log.retention.bytes for replica in node.role.host.replicas.values()) if is_admin else 0
+        assert sum(file.size for file in log) - tail_bytes < 100 << 10, name
         if isinstance(node.role, Router):
             assert len(node.role.routes.tables) <= UNUSED_CHANGES_MAX
         if isinstance(node.role, ControlPlaneNode):

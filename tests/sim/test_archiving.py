@@ -245,12 +245,12 @@ def test_log_is_kept_until_it_is_archived() -> None:
     with db.sim:
         db.sim.partition(["archive"])
         run_some(db, 20)
-        first = {r.group.first_slot for n in db.sim.running() for r in db.replicas(n) if r.spec.table}
+        first = {r.log.first_slot for n in db.sim.running() for r in db.replicas(n) if r.spec.table}
         assert first == {1}
         db.sim.heal_network()
         agree(db)
         run_some(db, 10)
-        firsts = [r.group.first_slot for n in db.sim.running() for r in db.replicas(n) if r.spec.table]
+        firsts = [r.log.first_slot for n in db.sim.running() for r in db.replicas(n) if r.spec.table]
         assert min(firsts) > 1
         agree(db)
 

@@ -241,6 +241,10 @@ class GameDay:
             self.parts.alerts.start()
         self._look_away = self.system.scheduler.keep_looking(self._look)
         self.clock.sleep(self.plan.before_s)
+        limit_s = self.clock.now() + self.options.settling_s
+        while self.clock.now() < limit_s and not self.monitor.holds(self.plan.before_s):
+            self.stop.check()
+            self.clock.sleep(CLEAR_LOOK_S)
         if problems := self.monitor.edge("before", self.plan.before_s):
             raise Deviation(f"there was no steady state to begin with: {'; '.join(problems)}")
         if any(action.kind != "human" for action in self.plan.actions):

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from blackstart.errors import Deviation, InputError
-from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.planning.prepare import ExternalTarget
 from chaos.search.player import Play, Player
 from chaos.search.record import Record, coverage_of
 from chaos.search.result import Inconclusive, Violation
@@ -61,7 +61,7 @@ class Search:
             prepared = self._player.prepare(playbook, record.seed + record.drawn)
             faults = "; ".join(strike.in_words() for strike in schedule_of(prepared.playbook))
             self._say(f"[{span(took_s)} of {span(seconds)}] schedule {record.drawn + 1}: {faults}")
-            play = self._play_with_a_second_chance(playbook, prepared)
+            play = self._player.play(prepared)
             record.drawn += 1
             record.seconds = round(earlier_s + time.monotonic() - began_s, 1)
             inconclusive = 0 if self._take(play) else inconclusive + 1
@@ -70,20 +70,11 @@ class Search:
             if inconclusive == INCONCLUSIVE_MAX:
                 raise Deviation(f"{INCONCLUSIVE_MAX} plays in a row proved nothing")
 
-    def _play_with_a_second_chance(self, playbook: str, prepared: Prepared) -> Play:
-        """A play that ended before its first fault hides nothing. Clients that all connect at once can cause that."""
-        play = self._player.play(prepared)
-        has_begun = any(fault.injected_s is not None for fault in play.verdict.faults)
-        if has_begun or play.has_passed or play.violations or not self._player.environment.starts_afresh:
-            return play
-        self._say(f"  once more, since no fault was injected: {_reason(play.verdict)}")
-        return self._player.play(self._player.prepare(playbook, prepared.seed))
-
     def _take(self, play: Play) -> bool:
         """Record a play of a random schedule. False if it proves nothing."""
         verdict = play.verdict
         if not (play.has_passed or play.violations):
-            why = _reason(verdict)
+            why = verdict.why[min(1, len(verdict.why) - 1)]
             self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
             self._say(f"  {verdict.verdict}: {why}")
             return False
@@ -188,8 +179,3 @@ class Search:
 
 def _why(verdict: Verdict, kind: str) -> str:
     return next(claim.text for claim in verdict.claims if claim.id == kind) or f"{kind} does not hold"
-
-
-def _reason(verdict: Verdict) -> str:
-    """Why a play proved nothing. The first sentence only sums up."""
-    return verdict.why[min(1, len(verdict.why) - 1)]

@@ -53,8 +53,6 @@ class Pretender(Player):
         for strike in schedule:
             times = {"injected_s": strike.action.at, "healed_s": strike.action.at + strike.for_s}
             faults.append(FaultRecord(name=strike.action.name, kind=strike.action.action, effect="confirmed", **times))
-        if word == "unsteady":
-            word, faults = "invalid", []
         checks, claims = [], []
         if word == "failed":
             finding = {"what": "lost", "invoked_s": outcome.action.at + 0.5}
@@ -235,11 +233,3 @@ def test_a_pass_names_the_faults_that_were_drawn_and_never_played():
     assert "power-off-of-all-nodes" in record.why
     assert "leader" not in record.why
     assert "  power-off: all nodes 1, leader of member 1" in record.lines()
-
-
-@pytest.mark.parametrize(("unsteady", "inconclusive"), [(1, 0), (2, 1)])
-def test_a_play_that_ends_before_its_first_fault_is_tried_once_more(tmp_path, unsteady, inconclusive):
-    words = ["unsteady"] * unsteady
-    record, player = search(tmp_path, lambda schedule: words.pop() if words else schedule[0])
-    assert player.schedules[0] == player.schedules[1]
-    assert len(record.inconclusive) == inconclusive

@@ -11,8 +11,8 @@ from typing import Any
 from blackstart.nodes import GroupView
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults, Undo
-from cluster.gameday.explore.language.variants import Rot, UpTo
 from cluster.gameday.explore.scenario import Action, Skipped
+from cluster.gameday.explore.variants import Rot, UpTo
 from cluster.sim.disk import DiskProfile
 
 SCRUB_LIMIT_S = 5.0

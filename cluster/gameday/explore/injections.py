@@ -18,9 +18,9 @@ from cluster.core.placement import Candidate, replacement
 from cluster.gameday.explore import disks, tables
 from cluster.gameday.explore.database import TABLE
 from cluster.gameday.explore.faults import ExploredFaults, Injection, Undo
-from cluster.gameday.explore.language.variants import AfterMessages, BothWays, Flap, Monotonic, OthersCutFor
 from cluster.gameday.explore.scenario import Action, Skipped
 from cluster.gameday.explore.subjects import balancing, encryption, releases, splits
+from cluster.gameday.explore.variants import AfterMessages, BothWays, Flap, Monotonic, OthersCutFor
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.network import LinkProfile

@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final, Literal
 import msgspec
 
 from chaos.faults.registry import faults
-from cluster.gameday.explore.language.variants import VARIANTS
+from cluster.gameday.explore.variants import VARIANTS
 from cluster.gameday.machines.database import Database
 from cluster.gameday.machines.simulated import SimulatedMachine
 

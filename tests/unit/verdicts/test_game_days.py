@@ -17,7 +17,7 @@ from reports.rundir import Plan, PlannedFault, RunDir
 from reports.rundir.host import HostSample
 from reports.system_report import SystemReport
 from tests.helpers.in_process.verdicts import RANK
-from tests.helpers.platform.smallest_system import game_day
+from tests.helpers.platform.smallest_system import PLAYBOOK, Eye, game_day
 from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import operation
 
@@ -136,6 +136,15 @@ def test_a_system_that_never_worked_is_invalid_and_not_aborted(tmp_path):
     assert (verdict.verdict, "succeeded [untested:steady-state]" in verdict.why[0]) == ("invalid", True)
     assert judge(gather(game.run)).verdict == "invalid"
     assert judge(gather(game.run), accepted=["untested:steady-state"]).verdict == "aborted"
+
+
+@pytest.mark.parametrize(("settling_s", "verdict"), [(0, "invalid"), (3, "invalid"), (20, "passed")])
+def test_a_run_may_wait_for_its_first_steady_state(tmp_path, monkeypatch, settling_s, verdict):
+    probes = "steady-state-hypothesis: {probes: [{name: healthy, query: redundancy, tolerance: '>= 1'}]}"
+    game, system, _ = game_day(tmp_path, PLAYBOOK + probes)
+    game.options = replace(game.options, settling_s=settling_s)
+    monkeypatch.setattr(Eye, "redundancy", property(lambda _: float(system.clock.now() > 8)))
+    assert game.play().verdict == verdict
 
 
 def test_an_untested_claim_is_accepted_by_the_label_in_the_first_sentence(tmp_path, capsys):

@@ -8,8 +8,8 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from blackstart.errors import InputError
-from cluster.gameday.explore.language.variants import INSTANT
 from cluster.gameday.explore.scenario import OPERATIONS, Action
+from cluster.gameday.explore.variants import INSTANT
 from cluster.sim.network import LinkProfile
 
 Options = dict[str, Any]

@@ -21,7 +21,6 @@ from chaos.planning.targets import narrow
 from chaos.playbook.model import TargetSpec, parse_mode
 from chaos.playbook.moments import Event
 from cluster.gameday.explore.language.aliases import upgraded
-from cluster.gameday.explore.language.variants import INSTANT, options_of
 from cluster.gameday.explore.scenario import (
     FAULTS,
     HIT,
@@ -34,6 +33,7 @@ from cluster.gameday.explore.scenario import (
     Trigger,
     extra_faults,
 )
+from cluster.gameday.explore.variants import INSTANT, options_of
 from cluster.node.config import Limits
 
 VERSION: Final = 2

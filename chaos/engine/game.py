@@ -241,7 +241,7 @@ class GameDay:
             self.parts.alerts.start()
         self._look_away = self.system.scheduler.keep_looking(self._look)
         self.clock.sleep(self.plan.before_s)
-        limit_s = self.clock.now() + self.options.settling_s
+        limit_s = self.clock.now() + self.playbook.steady_state_hypothesis.settle
         while self.clock.now() < limit_s and not self.monitor.holds(self.plan.before_s):
             self.stop.check()
             self.clock.sleep(CLEAR_LOOK_S)

@@ -144,7 +144,11 @@ class Method:
         if moment is not None:
             due_s = self.clock.now()
             if not (yield from self._await_moment(action, moment)):
-                return
+                why = f"it waited {moment.within:g} s in vain until {moment.in_words()}"
+                if moment.otherwise == "skip":
+                    self._skip(action, why)
+                    return
+                self.emit("note", text=f"'{action.name}' is due all the same: {why}")
             began += self.clock.now() - due_s
         yield from self._strike(action, began, moved_s)
 
@@ -154,10 +158,9 @@ class Method:
         limit_s = self.clock.now() + moment.within
         while not has_come():
             if self.clock.now() >= limit_s:
-                self._skip(action, f"it waited {moment.within:g} s in vain until {moment.in_words()}")
                 return False
             yield self.clock.now() + MOMENT_POLL_S
-        self.emit("note", text=f"'{action.name}' is due: {moment.in_words()}")
+        self.emit("note", text=f"'{action.name}' is due: {moment.in_words()}", moment_of=action.name)
         return True
 
     def _skip(self, action: Planned, why: str) -> None:

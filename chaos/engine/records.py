@@ -183,7 +183,7 @@ TOPOLOGY = "topology.yaml"
 DURATIONS = {
     "max-duration", "lease", "at", "for", "timeout", "writes", "redundancy", "before", "after", "boot-stagger",
     "interval", "window", "within", "clears-within", "patience", "every", "down", "lag", "latency",
-    "shortest", "longest",
+    "shortest", "longest", "settle",
     "bake", "node-bake", "ramp", "to", "from", "until",
 }  # fmt: skip
 

@@ -54,8 +54,6 @@ class RunOptions:
     """For a remote runtime."""
     accepted: Sequence[str] = ()
     """The labels of the claims that may stay untested."""
-    settling_s: float = 0.0
-    """How much longer to wait for the first steady state. The load's users all connect at its start."""
 
 
 # Time.

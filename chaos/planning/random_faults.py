@@ -22,8 +22,9 @@ from chaos.playbook.survivable import Survivable
 
 KINDS_MAX = 3
 FAULTS_MAX = 500
-PATIENCE_S = 12.0
-"""Long enough for an election, whose winner may be the target, and for a node to start again on a busy host."""
+PATIENCE_S = 60.0
+"""Elections and restarts take their own time, so a fault's nodes may be free much later than it was drawn for. One on
+all nodes may have to wait for all others."""
 MOMENT_S = 6.0
 AT_A_MOMENT, FOLLOWED_UP = 0.25, 0.4
 """The shares of faults that wait for a write or a log line, and of those whose aftermath gets a fault of its own."""
@@ -83,7 +84,10 @@ class Drawn(NamedTuple):
     def as_action(self, number: int) -> FaultAction:
         """With a target set of its own, which :func:`set_name` names."""
         fields = {"name": f"{self.kind.action} {number}", "action": self.kind.action, "targets": set_name(number)}
-        timing = {"at": round(self.at_s, 1), "when": self.when, "patience": PATIENCE_S, "optional": True}
+        when = self.when
+        if when is not None:
+            when = when.model_copy(update={"otherwise": "inject"})  # at another time, it still tests something
+        timing = {"at": round(self.at_s, 1), "when": when, "patience": PATIENCE_S, "optional": True}
         length = {} if self.kind.fault.permanent else {"for": round(self.for_s, 1)}
         return FAULT_ACTIONS[self.kind.action].model_validate(fields | timing | length | {"with": self.kind.with_})
 

@@ -18,13 +18,14 @@ IN_WORDS = {
 
 
 class Moment(Strict):
-    """What an action waits for, from its time on. It is left out if that does not come."""
+    """What an action waits for, from its time on."""
 
     event: Event | None = Field(
         default=None, description="; ".join(f"{event}: {words}" for event, words in IN_WORDS.items())
     )
     log: Regex | None = Field(default=None, min_length=1, description="or: a regular expression for a node's log line")
     within: Duration = Field(default=10.0, gt=0, description="how long the action waits")
+    otherwise: Literal["skip", "inject"] = Field(default="skip", description="if the moment has not come by then")
 
     @model_validator(mode="before")
     @classmethod

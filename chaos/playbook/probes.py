@@ -143,6 +143,9 @@ class Hypothesis(Strict):
     """The steady state: probes that must hold before and after faults."""
 
     probes: list[SteadyStateProbe] = Field(default=[])
+    settle: Duration = Field(
+        default=0.0, description="before the first fault, the load goes on for up to this long, until the probes hold"
+    )
     within: Duration | None = Field(
         default=None, description="after the last fault, the load goes on for up to this long, until the probes hold"
     )

@@ -21,15 +21,18 @@ SCHEMA = 1
 
 
 def coverage_of(play: Play) -> Coverage:
-    elections = _elections(read_events(play.run.events)[0])
-    coverage = Coverage(schedules=1, operations=play.verdict.load.operations, elections=elections)
+    events, _ = read_events(play.run.events)
+    coverage = Coverage(schedules=1, operations=play.verdict.load.operations, elections=_elections(events))
+    at_their_moment = {event.get("moment_of") for event in events}
     effects = {fault.name: fault.effect for fault in play.verdict.faults}
     for action, targets in schedule_of(play.prepared.playbook):
         what = _struck(targets, play.prepared.plan.nodes)
         if effects.get(action.name) != "confirmed":
             coverage.count_missed(action.action, what)
             continue
-        moment = None if action.when is None else action.when.event or "log line"
+        moment = None
+        if action.when is not None and action.name in at_their_moment:
+            moment = action.when.event or "log line"
         coverage.count_fault(action.action, what, moment)
     return coverage
 

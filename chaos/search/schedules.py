@@ -15,6 +15,8 @@ from chaos.systems.external.exploring import Exploring
 from chaos.systems.external.file import OwnLoad
 
 METHOD_S, BEFORE_S, AFTER_S, RECOVERY_S = 20.0, 3.0, 3.0, 60.0
+SETTLE_S = 20.0
+"""The load's users all connect at its start, which may keep it from being steady at first."""
 IDLE_S = 3.0
 """The longest time without any fault that a shrunk schedule keeps."""
 USERS, RATE_MAX, KEYS = 30, 60.0, 200
@@ -79,7 +81,7 @@ class Playbooks:
         ]
         self._frame: Document = {
             "load": _fields_of(exploring.load) if exploring.load else _load_for(load),
-            "steady-state-hypothesis": {"within": RECOVERY_S, "probes": probes},
+            "steady-state-hypothesis": {"settle": SETTLE_S, "within": RECOVERY_S, "probes": probes},
             "safety": {"budget": budget.model_dump(by_alias=True)},
             "report": {"before": BEFORE_S, "after": AFTER_S},
         }

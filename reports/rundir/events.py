@@ -41,7 +41,7 @@ notify     receiver, result: told | failing (it is tried again) | given-up | lef
 deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},
            longest_pause_s; once it goes back, cause and why
 section    title, lines: [str]: a section that the system adds to the report
-note       text: for the reader of the timeline
+note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come
 ========== =====================================================================================================
 
 Unknown events and fields are kept and shown, never refused: the vocabulary grows.

@@ -38,8 +38,6 @@ from chaos.systems.external import file
 from chaos.systems.external.environment import TargetFileEnvironment
 from reports.phrases import listed
 
-SETTLING_S = 20.0
-
 
 class Request(NamedTuple):
     """The options of ``blackstart explore`` for a user's system."""
@@ -86,8 +84,7 @@ def explore(request: Request) -> int:
         assert place.targets.load is not None
         playbooks = Playbooks(place.targets.explore, place.targets.load, is_private=not request.in_place)
         is_used = request.in_place and earlier is not None
-        options = RunOptions(out=directory, settling_s=SETTLING_S)
-        player = Player(place.environment, options, request.values, is_used=is_used)
+        player = Player(place.environment, RunOptions(out=directory), request.values, is_used=is_used)
         survives = [kind.action for kind in place.targets.explore.survives]
         where = f"the running system in {place.path}" if request.in_place else "a private copy"
         _say(f"seed {record.seed}: {listed(list(dict.fromkeys(survives)))} on {where}; results go to {directory}")

@@ -14,6 +14,8 @@ from chaos.engine.view import View, WatchedGroup
 from chaos.nemesis.healing import heal_all
 from chaos.nemesis.journal import Journal
 from chaos.planning.plan import make_plan
+from chaos.planning.random_faults import FaultSpace
+from chaos.planning.series import unroll
 from chaos.playbook import parse
 from chaos.playbook.moments import Moment
 from chaos.systems.external.file import TargetRole
@@ -26,15 +28,21 @@ from tests.helpers.platform.machines import PaperMachine, inject
 from tests.helpers.platform.smallest_system import Switches
 
 NODES = [NodeRef(name, "db", name, "") for name in "abc"]
+GROUP = GroupView("db", "db", ("a", "b", "c"), "a")
 TARGETS = {"a": "{select: node=a}", "b": "{select: node=b}", "leader": "{select: all, mode: leader-of(db)}"}
 
 
 def played(*actions, moment_at_s=None, zones=3):
-    """Play power-offs on virtual time, where ``a`` leads. Returns when each reached a state, and the notes."""
+    """Play power-offs with the given fields."""
     method = "".join(f"\n  - {{action: power-off, {action}}}" for action in actions)
     targets = ", ".join(f"{name}: {spec}" for name, spec in TARGETS.items() if f"targets: {name}" in method)
     budget = f"safety: {{budget: {{az: {zones}, quorum-loss: any}}}}"
     playbook = parse(f"title: x\ntargets: {{{targets}}}\n{budget}\nmethod:{method}", "x")
+    return play(playbook, moment_at_s)
+
+
+def play(playbook, moment_at_s):
+    """Play on virtual time, where ``a`` leads. Returns when each fault reached a state, and the notes."""
     stop, states, notes = StopRequest(), {}, []
     clock = VirtualTime(Simulation(1), stop)
 
@@ -47,7 +55,7 @@ def played(*actions, moment_at_s=None, zones=3):
     def watch_for(moment):
         return lambda: moment_at_s is not None and clock.now() >= moment_at_s
 
-    group = WatchedGroup(GroupView("db", "db", ("a", "b", "c"), "a"), True, 0, "")
+    group = WatchedGroup(GROUP, True, 0, "")
     watch = SimpleNamespace(view=View(frozenset("abc"), (group,)), roles={})
     targets = Targets(NODES, watch, Switches(SimpleNamespace(off=[])), watch_for=watch_for)
     ledger = SimpleNamespace(standing=lambda: NOTHING)
@@ -66,6 +74,23 @@ def test_a_fault_whose_moment_does_not_come_is_left_out():
     assert played("name: x, targets: a, for: 2s, when: {log: boom, within: 3s}")[0] == {
         ("x", "skipped"): pytest.approx(3, abs=0.11)
     }
+
+
+def test_a_fault_may_begin_without_its_moment():
+    states, notes = played("name: x, targets: a, for: 2s, when: {log: boom, within: 3s, otherwise: inject}")
+    assert (states["x", "injected"], states["x", "healed"]) == pytest.approx((3, 5), abs=0.11)
+    assert "'x' is due all the same: it waited 3 s in vain until a node logs 'boom'" in notes
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_every_drawn_fault_is_injected_although_moments_are_late_or_never_come(seed):
+    random = "{action: random-faults, targets: all, for: 20s, with: {faults: [power-off]}}"
+    budget = "{budget: {az: 3, quorum-loss: any, total-loss: any}}"
+    playbook = parse(f"title: x\ntargets: {{all: {{select: all}}}}\nsafety: {budget}\nmethod: [{random}]", "x")
+    moments = [Moment(event=event) for event in ("acknowledgement", "election", "recovery")]
+    playbook = unroll(playbook, NODES, seed, FaultSpace(groups=[GROUP], moments=moments))
+    states, _ = play(playbook, moment_at_s=15)
+    assert {name for name, state in states if state == "injected"} == {action.name for action in playbook.method}
 
 
 @pytest.mark.parametrize(("targets", "zones"), [("a", 3), ("leader", 3), ("b", 1)])

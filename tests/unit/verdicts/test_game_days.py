@@ -140,9 +140,9 @@ def test_a_system_that_never_worked_is_invalid_and_not_aborted(tmp_path):
 
 @pytest.mark.parametrize(("settling_s", "verdict"), [(0, "invalid"), (3, "invalid"), (20, "passed")])
 def test_a_run_may_wait_for_its_first_steady_state(tmp_path, monkeypatch, settling_s, verdict):
-    probes = "steady-state-hypothesis: {probes: [{name: healthy, query: redundancy, tolerance: '>= 1'}]}"
-    game, system, _ = game_day(tmp_path, PLAYBOOK + probes)
-    game.options = replace(game.options, settling_s=settling_s)
+    probes = "[{name: healthy, query: redundancy, tolerance: '>= 1'}]"
+    hypothesis = f"steady-state-hypothesis: {{settle: {settling_s}, probes: {probes}}}"
+    game, system, _ = game_day(tmp_path, PLAYBOOK + hypothesis)
     monkeypatch.setattr(Eye, "redundancy", property(lambda _: float(system.clock.now() > 8)))
     assert game.play().verdict == verdict
 

@@ -32,6 +32,10 @@ from reports.rundir.clock import boot_s
 from reports.rundir.probes import ProbeLog
 
 PROBES_A_ROUND = 3
+LEVEL_HEAP = "glibc.malloc.tcache_count=0:glibc.malloc.arena_max=1"
+"""With glibc's cache and arena for each thread, every TLS handshake fragments the heap by some 100 bytes."""
+TUNED = "BLACKSTART_ALLOCATOR_TUNED"
+"""Marks the second start. The tunables cannot: glibc removes them for a program that has capabilities."""
 
 
 def rounds_of(
@@ -73,6 +77,16 @@ def heed(config: CanaryConfig, stopping: threading.Event) -> None:
             stopping.set()
 
 
+def tune_allocator() -> None:
+    """Start this process again with :data:`LEVEL_HEAP`, since glibc reads its settings only at the start."""
+    if sys.platform != "linux" or os.environ.pop(TUNED, None):
+        return
+    # The user's own come last, and so take precedence.
+    tunables = f"{LEVEL_HEAP}:{os.environ.get('GLIBC_TUNABLES', '')}".rstrip(":")
+    environment = os.environ | {"GLIBC_TUNABLES": tunables, TUNED: "1"}
+    os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m canaries.services.driver")
     parser.add_argument("--config", required=True, metavar="FILE", help="see canaries/config.py")
@@ -94,4 +108,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    tune_allocator()
     raise SystemExit(main())

@@ -102,6 +102,8 @@ class Limits(msgspec.Struct, frozen=True):
     """A replica keeps about so many steps of log for followers that were away; one further behind gets a snapshot."""
     snapshot_rows: int = 150
     """Rows in a message of a snapshot."""
+    preserved_bytes: int = 4 << 20
+    """Old rows that a snapshot or a digest keeps in memory. More go to disk."""
     copy_bytes_per_s: int = 16 << 20
     """For all snapshots, splits and digests of a node together, while it serves clients."""
     new_partitions_per_s: float = 4.0

@@ -23,7 +23,9 @@ import functools
 import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
+from itertools import count
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 import apsw
@@ -40,6 +42,9 @@ SCAN_ITEMS_MAX = 10_000
 FILLED_BYTES_MAX = 1 << 20
 """A B-tree that is being filled is synced after so much: the log's syncs wait behind a large one."""
 OVERGROWN_BYTES = 1 << 20
+PRESERVED_BYTES_MAX = 4 << 20
+SCRATCH = ".view-"
+"""In the name of a B-tree for the old values of a snapshot."""
 LARGE_BYTES = 32 << 20
 NAME = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
@@ -108,13 +113,21 @@ class Pool:
     """
 
     def __init__(
-        self, files: PageFiles, prove: Prove = lambda: None, *, connections_max: int = CONNECTIONS_MAX
+        self,
+        files: PageFiles,
+        prove: Prove = lambda: None,
+        *,
+        connections_max: int = CONNECTIONS_MAX,
+        preserved_bytes_max: int = PRESERVED_BYTES_MAX,
     ) -> None:
         """Create a connection pool. Without the disk test ``prove``, an unreadable page always counts as corrupt."""
         self.files = files
         self.vfs = PageVFS(files, prove)
         self.clock = 0
         """Calls so far; a replica notes it, so that the least recently used is known."""
+        self.preserved_bytes_max = preserved_bytes_max
+        """Of the old values that one snapshot keeps in memory."""
+        self.scratch_numbers = count()
         self._connections_max = connections_max
         self._open: dict[str, Tree] = {}
         self._lock = threading.Lock()
@@ -128,10 +141,17 @@ class Pool:
         """Return the names of all B-trees on the disk, including closed and damaged ones."""
         return image_names(self.files)
 
+    def remove_scratch(self) -> None:
+        """Delete what the snapshots of an earlier process have left."""
+        for name in self.names():
+            if SCRATCH in name:
+                Tree.discard(self, name)
+
     def close(self) -> None:
         """Checkpoint and close every connection; the pool ends. Raises what a checkpoint raises."""
-        for replica in list(self._open.values()):
-            replica.close()
+        for name in list(self._open):
+            if (replica := self._open.get(name)) is not None:  # a scratch B-tree goes when its owner closes
+                replica.close()
         self.vfs.unregister()
 
     def entering(self, replica: Tree) -> None:
@@ -185,6 +205,7 @@ class Tree:
         self._ended = False
         """It has no files any more."""
         self._snapshots: list[TreeView] = []
+        self._scratch: dict[TreeView, Tree] = {}
 
     @classmethod
     def open(cls, pool: Pool, name: str) -> Tree:
@@ -321,12 +342,25 @@ class Tree:
         with self._lock, self._connection_lock:
             if self._ended:  # its reader holds no lock between reads, and must not take this for damage
                 raise SnapshotExpired(str(self._dead))
-            return snapshot.advance(*self.page(snapshot.cursor, limit))
+            if snapshot not in self._snapshots:  # another thread has closed it
+                return []
+            return snapshot.advance(*self.page(snapshot.cursor, limit), limit)
 
     def _snapshot_closed(self, snapshot: TreeView) -> None:
         with self._connection_lock:
             if snapshot in self._snapshots:
                 self._snapshots.remove(snapshot)
+
+    def _scratch_for(self, snapshot: TreeView) -> Tree:
+        name = f"{self.name}{SCRATCH}{next(self._pool.scratch_numbers)}"
+        self._scratch[snapshot] = Tree.beside(self._pool, name)
+        return self._scratch[snapshot]
+
+    def _remove_scratch(self) -> None:
+        """Of the snapshots that are closed. Closing does not do it, since that may happen on the event loop."""
+        for snapshot in [snapshot for snapshot in self._scratch if self._ended or snapshot not in self._snapshots]:
+            with suppress(DiskFailed):  # then the next start does
+                self._scratch.pop(snapshot).destroy()
 
     # --- writing ---
 
@@ -345,6 +379,7 @@ class Tree:
         final = dict(writes)  # of several writes to a key the last one counts
         if self._snapshots:
             self._preserve(final, image.cursor)
+        self._remove_scratch()
         puts = [write for write in final.items() if write[1] is not None]
         with image.connection:
             cursor = image.cursor
@@ -385,10 +420,15 @@ class Tree:
                 old = _only(cursor.execute(GET, (key,)))
                 for snapshot in wanting:
                     snapshot.preserve(key, old)
+        for snapshot in self._snapshots[:]:
+            if snapshot.in_memory_bytes > self._pool.preserved_bytes_max:
+                with self._allowing_reads():
+                    snapshot.spill(partial(self._scratch_for, snapshot))
 
     @_locked
     def checkpoint(self) -> int:
         """Make the B-tree durable, verify it by reading it back, and return the position the log may be trimmed to."""
+        self._remove_scratch()
         if self._image is not None:  # a closed one has had its checkpoint, and opening it would close another
             self._checkpointed = self._image.checkpoint(self._allowing_reads)
         return self._checkpointed
@@ -481,6 +521,7 @@ class Tree:
         self._disconnect()
         self._ended = True
         self._dead = ImageDamaged(f"{self.name} {how}")
+        self._remove_scratch()
 
     def _session(self) -> Image:
         pool = self._pool

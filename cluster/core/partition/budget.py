@@ -8,9 +8,8 @@ from typing import Final
 
 CACHE_SHARE: Final = 1 / 8
 LOG_SHARE: Final = 1 / 16
-SNAPSHOT_SHARE: Final = 1 / 4
 PAGE_SHARE: Final = 1 / 8
-"""Of the node's budget: for row caches, the newest log, old rows that snapshots preserve, and SQLite's caches."""
+"""Of the node's budget: for row caches, the newest log, and SQLite's caches."""
 BACKLOG_SHARE: Final = 1 / 8
 """For sealed memtables that wait for their B-trees. Beyond it, the replicas with the most take no more writes."""
 UNCHECKPOINTED_SHARE: Final = 1 / 16

@@ -157,6 +157,7 @@ class ReplicaHost:
             format=config.format,
         )
         self.superblock = block = found.superblock
+        self.trees.pool.remove_scratch()
         recovery = self._open_log()
         timing = config.timing
         self.liveness = Liveness(

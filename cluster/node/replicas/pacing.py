@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from cluster.core.capacity.buckets import Bucket
-from cluster.core.partition.budget import SNAPSHOT_SHARE
 from cluster.core.partition.memtable import Write, size_of
 from cluster.node.config import Limits
 from cluster.node.replicas.replica import Replica
-from cluster.store.snapshot import PRESERVED_BYTES_MAX
 from cluster.world import ObjectStore, World
 
 BYTES_PER_S = 2 << 20
@@ -20,6 +18,8 @@ REST_FACTOR = 9.0
 """A task also rests so many times as long as it computed, since some bytes take far more work than others."""
 COPY_REST_FACTOR = 4.0
 """The same for a pass over a B-tree, which thus slows down when the disk or the cores are contended."""
+HURRY_BYTES = 32 << 20
+"""A pass over a B-tree no longer rests once so many bytes of writes have piled up behind it."""
 REST_MAX_S = 0.5
 REST_MIN_S = 0.002
 """Timers are no finer. Shorter rests of a copy add up."""
@@ -60,9 +60,9 @@ class Pacer:
         self._begun_at = self._free_at = world.now()
 
     async def copied(self, rows: Iterable[Write], backlog_bytes: int = 0, took_s: float = 0.0) -> None:
-        """Throttle a pass over a B-tree. It must end before the writes that pile up meanwhile exceed their memory, so
-        it rests less as that backlog grows, and not at all from half of the limit on."""
-        slack = 1 - 2 * backlog_bytes / min(self._limits.memory_bytes * SNAPSHOT_SHARE, PRESERVED_BYTES_MAX)
+        """Throttle a pass over a B-tree. The writes that pile up meanwhile take disk, and must be caught up with, so it
+        rests less as that backlog grows."""
+        slack = 1 - backlog_bytes / HURRY_BYTES
         if slack > 0:
             left_s = REST_MAX_S - max(0.0, self._free_at - self._world.now())  # for all copies: their calls time out
             rest_s = max(size_of(rows) / self._limits.copy_bytes_per_s, min(COPY_REST_FACTOR * took_s, left_s))

@@ -87,7 +87,9 @@ class Trees:
         """Since the last round of checkpoints began."""
         self.load = ClientLoad(world, replicas)
         self.pacer = Pacer(world, self.load, limits)
-        self.pool = Pool(world.pages, world.log.prove, connections_max=limits.open_trees)
+        self.pool = Pool(
+            world.pages, world.log.prove, connections_max=limits.open_trees, preserved_bytes_max=limits.preserved_bytes
+        )
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import itertools
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from random import Random
 
 import apsw
@@ -12,8 +13,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.store import snapshot as snapshot_module
 from cluster.store.btree import Pool, Tree
+from cluster.store.image import image_names
 from cluster.store.memory import MemoryDisk
 from cluster.store.page_vfs import ImageDamaged, close_all
 from cluster.store.snapshot import SnapshotExpired
@@ -252,11 +253,10 @@ writes = st.lists(st.tuples(keys, st.none() | st.binary(max_size=4)), max_size=8
 
 @pytest.mark.long
 @settings(max_examples=60)
+@pytest.mark.parametrize("in_memory_bytes", [0, 700, 10**6])
 @given(start=writes, steps=st.lists(st.tuples(st.integers(1, 9), writes), max_size=12))
-def test_a_snapshot_sees_exactly_its_position_whatever_is_written_meanwhile(
-    start: list[tuple[bytes, bytes | None]], steps: list[tuple[int, list[tuple[bytes, bytes | None]]]]
-) -> None:
-    pool = Pool(MemoryDisk().pages)
+def test_a_snapshot_sees_exactly_its_position_whatever_is_written_meanwhile(in_memory_bytes, start, steps) -> None:
+    pool = Pool(MemoryDisk().pages, preserved_bytes_max=in_memory_bytes)
     replica = Tree.open(pool, "g")
     replica.apply(1, start)
     expected = replica.scan()
@@ -272,17 +272,47 @@ def test_a_snapshot_sees_exactly_its_position_whatever_is_written_meanwhile(
     pool.close()
 
 
-def test_a_snapshot_too_slow_for_the_writes_expires(pool: Pool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(snapshot_module, "PRESERVED_BYTES_MAX", 10_000)
-    replica = Tree.open(pool, "g")
-    rows = items(50)
+@pytest.fixture
+def overwritten():
+    """A disk, a B-tree whose rows were overwritten twice, a snapshot from before, and the rows that it must have."""
+    disk = MemoryDisk()
+    pool = Pool(disk.pages, preserved_bytes_max=10_000)
+    replica, rows = Tree.open(pool, "g"), sorted(items(500))
     replica.apply(1, rows)
     with replica.snapshot() as snapshot:
-        snapshot.read(5)
-        replica.apply(2, [(key, b"new") for key, _ in rows])
-        with pytest.raises(SnapshotExpired):
-            snapshot.read()
-    assert replica.digest().items == 50
+        for position, (key, _) in enumerate([*rows, *rows], 2):
+            replica.apply(position, [(key, b"%d" % position)])
+            assert snapshot.in_memory_bytes <= 10_000
+        yield disk, replica, snapshot, rows
+    replica.destroy()
+    assert disk.pages.list() == []
+    pool.close()
+
+
+def test_a_snapshot_keeps_old_rows_on_disk_and_removes_them_afterwards(overwritten) -> None:
+    disk, replica, snapshot, rows = overwritten
+    assert [row for page in iter(snapshot.read, []) for row in page] == rows
+    assert len(image_names(disk.pages)) == 2
+    snapshot.close()
+    replica.checkpoint()
+    assert image_names(disk.pages) == ["g"]
+
+
+def test_damage_to_the_old_rows_ends_the_snapshot_and_not_the_replica(overwritten) -> None:
+    disk, replica, snapshot, _ = overwritten
+    replica._scratch[snapshot].close()
+    (name,) = [name for name in disk.pages.list() if name.endswith("~.db")]
+    with closing(disk.pages.open(name, create=False)) as file:
+        file.write(50_000, b"rot")
+    with pytest.raises(SnapshotExpired, match="cannot be read"):
+        list(iter(snapshot.read, []))
+    assert replica.digest().items == 500
+
+
+def test_old_rows_that_a_crash_has_left_are_removed(overwritten) -> None:
+    disk, *_ = overwritten
+    Pool(disk.pages).remove_scratch()
+    assert image_names(disk.pages) == ["g"]
 
 
 @pytest.mark.parametrize("how", ["replaced", "destroyed"])

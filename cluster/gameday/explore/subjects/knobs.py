@@ -38,6 +38,7 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "verify_factor": (1, 3),
     "new_partitions_per_s": (2.0,),
     "new_partitions_burst": (2, 5),
+    "preserved_bytes": (1, 1000),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 SHARED_STREAM: Final = 25

@@ -20,7 +20,7 @@ from cluster.node.config import NodeConfig, load
 from cluster.node.metrics import NodeMetrics
 from cluster.node.pace import until_next_turn
 from cluster.node.process import Node
-from cluster.real.memory import MemoryWatch, keep_heap_small
+from cluster.real.memory import keep_heap_small, watches
 from cluster.real.scheduling import BatchScheduling
 from cluster.real.world import RealWorld
 
@@ -72,10 +72,11 @@ async def start(node: Node) -> None:
 
 async def keep_within_budget(world: RealWorld, budget_bytes: int) -> None:
     """Release garbage and free pages as the process nears its budget."""
-    watch = MemoryWatch(budget_bytes, resident_bytes)
+    memory_watches = watches(budget_bytes, resident_bytes)
     while True:
         await until_next_turn(world, MEMORY_LOOK_S)
-        watch.look()
+        for watch in memory_watches:
+            watch.look()
 
 
 async def serve(config: NodeConfig) -> None:

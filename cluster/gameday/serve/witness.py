@@ -28,6 +28,7 @@ from cluster.core.commands import Command
 from cluster.core.items import image_body, image_stamp
 from cluster.core.shape import is_index_table
 from cluster.core.transactions import PrepareItems
+from cluster.gameday.serve.decisions import Decisions, Origin, WitnessedDecision
 from cluster.gameday.serve.inner_client import INTERNAL
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.router.node import Router
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
     from reports.rundir.history import Operation
 
 BYTES_MAX: Final = 128 << 20
-"""Memory limit for recorded item images. Above it, the largest account is not checked."""
+"""Of the recorded decisions, which a check reads into memory. Above it, the largest account is not checked."""
 DECISION_BYTES: Final = 500
 """Size of a decision without its images."""
 SHOWN_MAX: Final = 200
@@ -58,38 +59,11 @@ CONDITION_FAILED: Final = (b"ConditionalCheckFailed", b"DuplicateItem")
 """Errors that tell the application the state of the item, so that it has no reason to try again."""
 
 
-class Origin(NamedTuple):
-    """Identifies the client's API call that caused a storage command. Empty for internal commands."""
-
-    call: str = ""
-    """The id that an SDK sends with all attempts of a call; without one, the number of the request."""
-    request: str = ""
-    operation: str = ""
-
-
-class WitnessedDecision(msgspec.Struct):
-    """The record of one command that a leader executed, with the item before and after (None if absent)."""
-
-    kind: str
-    """As in :class:`Command`; ``final``: a closing read; ``other``: no command, but a step of a transaction, or an item
-    that expired."""
-    table: str
-    group: str
-    key: bytes
-    origin: Origin
-    began_s: float
-    before: bytes | None
-    after: bytes | None
-    ended_s: float = 0.0
-    outcome: str = "unknown"
-    """``ok`` once it is committed, ``fail`` if it certainly did not happen."""
-
-
 @dataclass(slots=True)
 class WitnessedAccount:
     """The recorded history of one account."""
 
-    decisions: list[WitnessedDecision] = field(default_factory=list)
+    decisions: Decisions = field(default_factory=Decisions)
     transactions: dict[tuple[bytes, int], Origin] = field(default_factory=dict)
     """By item key and timestamp, which are all that a leader has when it applies a transaction."""
     key_names: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -141,7 +115,9 @@ class Witness:
     def forget(self, access_key: str) -> None:
         """Discard an account's history."""
         gone = self._accounts.pop(account_of(access_key), None)
-        self._size -= gone.size if gone is not None else 0
+        if gone is not None:
+            self._size -= gone.size
+            gone.decisions.clear()
 
     def _account(self, account: str) -> WitnessedAccount:
         return self._accounts.get(account) or self._accounts.setdefault(account, WitnessedAccount())
@@ -190,7 +166,8 @@ class Witness:
         if self._size > BYTES_MAX:
             largest = max(self._accounts.values(), key=lambda each: each.size)
             self._size -= largest.size
-            largest.decisions, largest.transactions, largest.size, largest.too_large = [], {}, 0, True
+            largest.decisions.clear()
+            largest.transactions, largest.size, largest.too_large = {}, 0, True
 
     def _key_names(self, table: str) -> tuple[str, ...]:
         """From a router that has passed on a request for the table."""
@@ -254,9 +231,11 @@ class Witness:
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
         if known.too_large:
             return WitnessVerdict(0, [], "there were too many requests to record")
-        decisions, judged_count = known.decisions, len(known.decisions)
+        decisions = known.decisions.read()
+        judged_count = len(decisions)
         items = {(one.group, one.key): own_name(one.table) for one in decisions}
         there = {item for item, table in items.items() if self._read(item, table)}
+        decisions = known.decisions.read()  # with those reads
         writes = list(writes_by_item(decisions))
         problems = [problem for each in writes for problem in done_twice(each)]
         retried = [doubt for each in writes for doubt in maybe_retried(each, self._unanswered)]
@@ -274,7 +253,7 @@ class Witness:
         """Each item that an account's calls wrote: before the first and after the last, and what each call changed."""
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
         items = []
-        for writes in filter(None, writes_by_item(known.decisions)):
+        for writes in filter(None, writes_by_item(known.decisions.read())):
             table = writes[0].table
             before, after = _decoded(writes[0].before), _decoded(writes[-1].after)
             some_state = next(filter(None, [before, *(_decoded(one.after) for one in writes)]), {})

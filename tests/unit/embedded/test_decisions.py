@@ -1,0 +1,27 @@
+"""The history for ``check()`` moves to a file, and is read back whole."""
+
+from cluster.gameday.serve.decisions import IN_MEMORY_MIN, Decisions, Origin, WitnessedDecision
+
+
+def decision(number, at_s):
+    return WitnessedDecision("put", "t", "g", b"%d" % number, Origin("call", str(number)), at_s, None, b"\xff")
+
+
+def test_old_decisions_leave_memory_and_come_back_in_order():
+    decisions, made = Decisions(), [decision(number, number) for number in range(10 * IN_MEMORY_MIN)]
+    for number, one in enumerate(made, 1):
+        decisions.append(one)
+        if number % 1234 == 0:
+            assert decisions.read() == made[:number]
+    assert decisions.read() == made
+    assert len(decisions._recent) < 2 * IN_MEMORY_MIN
+    decisions.clear()
+    assert decisions.read() == []
+
+
+def test_a_decision_that_may_still_get_its_outcome_stays_in_memory():
+    decisions, made = Decisions(), [decision(number, 1.0) for number in range(3 * IN_MEMORY_MIN)]
+    for one in made:
+        decisions.append(one)
+    made[0].outcome = "ok"
+    assert decisions.read()[0].outcome == "ok"

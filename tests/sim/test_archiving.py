@@ -10,6 +10,9 @@ import pytest
 
 from cluster.core import archive
 from cluster.core.archive import ChainOwner, Manifest
+from cluster.gameday.checks import archive_agrees
+from cluster.gameday.evidence.scrub import ARCHIVED_WAIT_S, PlacedGroup, ScrubTarget, scrub_one
+from cluster.gameday.simulated.scrub import SimCalls, SimReader
 from cluster.node.archive.reader import read_manifests
 from cluster.node.archive.reference import Reference
 from cluster.node.config import Limits, ScrubConfig
@@ -17,6 +20,7 @@ from cluster.node.replicas.codec import ReplicaSpec
 from cluster.sim.deploy import ARCHIVE, peers
 from cluster.sim.objects import SimObjects
 from cluster.world import ObjectFailed
+from reports.rundir import Scrub
 from tests.helpers.database import SimDatabase
 
 RATE = 12.0
@@ -150,6 +154,22 @@ def fail_for(group: str, operation: str, after_s: float, patch: pytest.MonkeyPat
         raise ObjectFailed(f"{operation} is denied")
 
     patch.setattr(SimObjects, operation, failing)
+
+
+@pytest.mark.long
+def test_a_scrub_does_not_wait_for_a_full_archive_and_says_why(monkeypatch: pytest.MonkeyPatch) -> None:
+    db = archived(5, partitions=1)
+    with db.sim:
+        place = place_of(db, db.leaders()[0].spec.group)
+        fail_for(place.group, "put", 0, monkeypatch)
+        run_some(db, 30)
+        roles, began_s = {config.name: config.role for config in db.configs}, db.sim.now
+        target = ScrubTarget(place.cluster, roles, {}, SimReader(db.sim))
+        part = PlacedGroup(place.group, place.table, 0, place.start, place.end)
+        group = db.sim.run(scrub_one(SimCalls(db.sim), target, part))
+        assert db.sim.now - began_s < ARCHIVED_WAIT_S / 4
+    result = archive_agrees.check(Scrub(groups=[group], archived=True), expected=True)
+    assert (result.result, "the archive cannot be written: put is denied" in result.why) == ("unknown", True)
 
 
 def failing_groups(db: SimDatabase) -> set[str]:

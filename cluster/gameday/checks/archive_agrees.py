@@ -19,6 +19,7 @@ from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
 
 NAME = "archive_agrees"
 AWAY = "the archive cannot be read"
+UNWRITABLE = "the archive cannot be written"
 DISAGREEMENTS = ("archive-disagrees", "archive-refused")
 """Node events: an intact archived segment differs from the node's log; the node's own segment failed its checks."""
 
@@ -83,7 +84,7 @@ def _wrong(group: ScrubGroup) -> list[Finding]:
     found = [
         _finding(group, f"{_label(group)}: {problem}")
         for problem in reference.problems
-        if not problem.startswith(AWAY) and not _late(problem)
+        if not problem.startswith((AWAY, UNWRITABLE)) and not _late(problem)
     ]
     if reference.digest is None:
         return found
@@ -103,7 +104,7 @@ def _doubts(group: ScrubGroup) -> list[str]:
     reference = group.reference
     if reference is None or (reference.digest is None and not reference.problems):
         return missing_replicas(group) or [f"{_label(group)} was not compared with the archive"]
-    problems = [f"{_label(group)}: {p}" for p in reference.problems if p.startswith(AWAY) or _late(p)]
+    problems = [f"{_label(group)}: {p}" for p in reference.problems if p.startswith((AWAY, UNWRITABLE)) or _late(p)]
     return problems + missing_replicas(group)
 
 

@@ -11,9 +11,10 @@ import asyncio
 import contextlib
 import json
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import partial
 from math import inf
 from typing import Any, Protocol
 
@@ -21,6 +22,7 @@ from chaos.engine.view import View
 from cluster.core import archive
 from cluster.core.archive import ChainOwner
 from cluster.core.splits import lineage
+from cluster.gameday.checks.archive_agrees import UNWRITABLE
 from cluster.gameday.evidence.embedded_archive import EmbeddedReader
 from cluster.gameday.view import SYSTEM
 from cluster.gameday.watch import NodeCalls, placement
@@ -39,6 +41,8 @@ from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubRe
 ARCHIVED_WAIT_S = 45.0
 """How long the barrier may take to come into the archive: an outage just before may have left much to upload."""
 ARCHIVED_LOOK_S = 0.5
+TROUBLE_WAIT_S = 6.0
+"""By then a node has tried again, so an error that it still reports is not that of an outage which has ended."""
 DISK_STATUS_S = 30.0
 DISK_TIMEOUT_S = 120.0
 DISK_BYTES_PER_S = 4e6
@@ -268,7 +272,7 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     async def rebuild(slot: int) -> Reference:
         assert reader is not None
         place = ChainOwner(part.cluster or target.cluster, part.table, part.group, part.start, part.end)
-        return await rebuild_at(calls, reader, place, slot)
+        return await rebuild_at(calls, reader, place, slot, partial(upload_error, calls, part.group, named))
 
     def found(difference: ReplicaDifference) -> None:
         target.tell("replica-damage", by="scrub", **as_event(part.group, difference))
@@ -327,18 +331,48 @@ async def find_members(calls: ScrubCalls, group: str, target: ScrubTarget) -> di
     return found
 
 
-async def rebuild_at(calls: ScrubCalls, reader: ArchiveReader, place: ChainOwner, slot: int) -> Reference:
-    """Rebuild a group's rows at log ``slot`` from the closest snapshot and the log, once that slot is archived."""
-    deadline = calls.now() + ARCHIVED_WAIT_S
+async def upload_error(calls: ScrubCalls, group: str, members: Sequence[str]) -> str:
+    """Why no member of a group can archive its log; empty if one may."""
+    error = ""
+    for node in members:
+        try:
+            status = await calls.call(node, STATUS, {}, 1.0)
+        except RpcError:
+            return ""
+        if group not in status.get("archive_failing", ()):
+            return ""
+        error = f"{UNWRITABLE}: {status['archive_trouble']}"
+    return error
+
+
+async def _no_error() -> str:
+    return ""
+
+
+async def rebuild_at(
+    calls: ScrubCalls,
+    reader: ArchiveReader,
+    place: ChainOwner,
+    slot: int,
+    why_not: Callable[[], Awaitable[str]] = _no_error,
+) -> Reference:
+    """Rebuild a group's rows at log ``slot`` from the closest snapshot and the log, once that slot is archived. It is
+    not waited for while ``why_not`` names a reason."""
+    began_s, error = calls.now(), ""
     known: dict[str, bytes | None] = {}
     while True:
         names = archive.from_snapshot(reader.list_now(place.prefix), slot)
         known = {name: known.get(name) or reader.get_now(name) for name in names}
         manifests, unreadable = read_manifests(sorted(known.items()))
-        if any(manifest.last >= slot for manifest in manifests) or calls.now() > deadline:
+        waited_s = calls.now() - began_s
+        if any(manifest.last >= slot for manifest in manifests) or waited_s > ARCHIVED_WAIT_S:
+            break
+        if waited_s > TROUBLE_WAIT_S and (error := await why_not()):
             break
         await calls.sleep(ARCHIVED_LOOK_S)
     reference = Reference(place)
+    if error:
+        reference.problems.append(error)
     ends = any(manifest.last == slot for manifest in manifests)
     if not ends and any(manifest.kind == archive.IMAGE and manifest.first > slot for manifest in manifests):
         reference.problems.append(f"{OVERTAKEN} slot {slot}: ask at a later one")

@@ -92,7 +92,7 @@ class Draining:
                 still_s, furthest = 0.0, now.copied_bytes
             elif 0 < now.copied_bytes < furthest and restarts < RESTARTS_MAX:  # a slow answer counts as 0
                 furthest, restarts = now.copied_bytes, restarts + 1
-        return what_left(before, now)
+        return what_left(before, now, _why_stuck(furthest, restarts))
 
     def _copied_bytes(self, progress: DrainProgress) -> int:
         copied = 0
@@ -111,7 +111,15 @@ def refuse(code: str) -> None:
         raise InputError("the cluster has no such node")
 
 
-def what_left(before: DrainProgress, now: DrainProgress) -> str:
+def _why_stuck(copied_bytes: int, restarts: int) -> str:
+    if restarts == RESTARTS_MAX:
+        return "a copy keeps starting again; the 'snapshot-failed' events of its new node say why"
+    if copied_bytes:
+        return f"a copy has made no progress for {STUCK_S:g} s"
+    return f"no copy has begun within {STUCK_S:g} s"
+
+
+def what_left(before: DrainProgress, now: DrainProgress, why_stuck: str) -> str:
     """Summarize the moved and remaining replicas and leaders, and the write pause."""
     leaders = before.count("leads") - now.count("leads")
     replicas = before.count("leaving", "staying") - now.count("leaving", "staying")
@@ -119,7 +127,7 @@ def what_left(before: DrainProgress, now: DrainProgress) -> str:
     if now.count("leads"):
         parts.append(f"{counted(now.count('leads'), 'leader')} found no successor")
     if now.count("leaving"):
-        parts.append(f"{counted(now.count('leaving'), 'replica')} could not be moved yet")
+        parts.append(f"{counted(now.count('leaving'), 'replica')} could not be moved yet: {why_stuck}")
     if now.count("staying"):
         parts.append(f"{counted(now.count('staying'), 'replica')} stayed, as no other node of the zone has room")
     if leaders:

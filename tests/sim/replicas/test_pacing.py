@@ -59,8 +59,8 @@ def test_a_scrub_waits_for_digests_that_make_progress(monkeypatch):
     [
         (1000, 999, "1 replica moved away"),
         (1000, 30, "1 replica moved away"),
-        (0, 999, "could not be moved yet"),
-        (1000, 5, "could not be moved yet"),
+        (0, 999, "could not be moved yet: no copy has begun"),
+        (1000, 5, "could not be moved yet: a copy keeps starting again"),
     ],
 )
 def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, said):
@@ -75,7 +75,7 @@ def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, sa
             "needed_by": [],
         }
 
-    assert Draining(call, ["admin"], pauses.append).drain(["old"]).endswith(said)
+    assert said in Draining(call, ["admin"], pauses.append).drain(["old"])
 
 
 def test_many_slow_copies_do_not_rest_until_their_calls_time_out():

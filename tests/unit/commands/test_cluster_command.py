@@ -160,3 +160,10 @@ def test_nodes_in_one_process_show_no_address_or_memory_of_their_own() -> None:
     out = io.StringIO()
     show_status(Console(file=out, width=120), SimpleNamespace(kind="embedded", endpoints={}), [row | {"leads": 7}])
     assert out.getvalue().splitlines()[0].split() == ["zone", "rack", "node", "state", "up", "groups", "leads"]
+
+
+def test_the_status_warns_of_an_archive_that_does_not_answer() -> None:
+    row = {"name": "archive", "role": "archive", "az": "", "rack": "", "address": "", "replicas": [], "leads": 0}
+    out, made = io.StringIO(), SimpleNamespace(kind="local", endpoints={})
+    show_status(Console(file=out, width=120), made, [row | {"answers": False, "problem": "off"}])
+    assert "the archive does not answer (off)" in out.getvalue()

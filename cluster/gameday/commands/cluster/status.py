@@ -172,6 +172,9 @@ def show_status(
     for row in rows:
         if row.get("disk_trouble"):
             out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
+        elif not row["answers"] and row["role"] == "archive":
+            text = f"the archive does not answer ({row['problem']}). New writes cannot be backed up or recovered yet."
+            out.print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
         elif (size := row.get("disk_bytes")) and row["role"] == "archive" and row["disk_free_bytes"] < size * LOW_SPACE:
             free = f"{row['disk_free_bytes'] >> 20:,} of {size >> 20:,} MiB"
             out.print(

@@ -208,6 +208,10 @@ class Invariants:
         decided = max((config.number for config, slot in known.configs.items() if slot <= known.high), default=0)
         return [config for config in known.configs if config.voters and config.number >= decided]
 
+    def has_existed(self, group: str, replica: int) -> bool:
+        """Whether a member of a group was ever created."""
+        return replica in self._groups[group].truths
+
     @property
     def groups(self) -> list[str]:
         """The names of all replication groups observed so far."""

@@ -49,6 +49,8 @@ SHOWN_MAX = 12
 SEEDS = 300
 FRESH_STARTS = range(10**9, 10**12, 10**6)
 """A soak starts at a random one of these, so that two soaks hardly ever share a seed."""
+SUMMED_UP: dict[str, Any] = {"seen": {}, "drawn": {}, "played": {}, "calls": None, "covered": Covered()}
+"""The fields of an outcome that are not kept for every run."""
 PROBED_RUNS_MIN = 1000
 """A shorter soak is not expected to reach every probe."""
 
@@ -100,9 +102,12 @@ def _swarm(search: Search, jobs: int, *, keep_going: bool, soak: bool, as_json: 
     with _progress(people, len(seeds) * (1 + mutants)) as advance:
         try:
             for outcome in played:
-                outcomes.append(msgspec.structs.replace(outcome, seen={}, calls=None, covered=Covered()))
+                outcomes.append(msgspec.structs.replace(outcome, **SUMMED_UP))
                 result.coverage.add(outcome.covered)
                 coverage.add(outcome.seen, outcome.calls)
+                if outcome.finding is None:  # a finding ends the schedule
+                    coverage.drawn.update(outcome.drawn)
+                    coverage.played.update(outcome.played)
                 if outcome.finding is not None:
                     failures.append(_report_failure(outcome, search, people))
                 advance(outcome, len(failures))
@@ -246,6 +251,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
         table.add_row(
             section, met + (f" and {more} more" if more > 0 else ""), ", ".join(never.get(section, [])) or "-"
         )
+    if shares := coverage.shares_played():
+        table.add_row("played", ", ".join(f"{kind} {100 * share:.0f} %" for kind, share in shares.items()), "")
     functions = summary["coverage"]["functions"]
     if functions is not None:
         missing = never["functions"]

@@ -264,6 +264,13 @@ class ExploredCluster(SimulatedDatabase):
             for config in self.watch.configurations(group)
         )
 
+    def needed_groups(self) -> list[str]:
+        """All groups that there ever were, except those that the catalog is known to have dropped."""
+        catalog = self._catalog()
+        if catalog is None:
+            return self.watch.groups
+        return [group for group in self.watch.groups if group == SYSTEM_GROUP or group in catalog.groups]
+
     def groups(self) -> list[str]:
         """The sorted names of the tables' replication groups on running nodes."""
         return sorted({name for host in self.hosts() for name, replica in host.replicas.items() if replica.spec.table})

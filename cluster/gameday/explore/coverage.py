@@ -108,11 +108,22 @@ class Coverage:
     def __init__(self) -> None:
         self.seen: dict[str, Counter[str]] = {}
         self.calls: set[str] = set()
+        self.drawn: Counter[str] = Counter()
+        self.played: Counter[str] = Counter()
+        """Scheduled actions by kind, and those of them that were carried out."""
 
     def add(self, seen: dict[str, dict[str, int]], calls: Iterable[str] | None) -> None:
         for section, counts in seen.items():
             self.seen.setdefault(section, Counter()).update(counts)
         self.calls.update(calls or ())
+
+    def shares_played(self) -> dict[str, float]:
+        """The share of the scheduled actions that were carried out: of ``all``, and by kind from the lowest on."""
+        if not self.drawn:
+            return {}
+        shares = sorted((self.played[kind] / drawn, kind) for kind, drawn in self.drawn.items())
+        of_all = self.played.total() / self.drawn.total()
+        return {"all": round(of_all, 3)} | {kind: round(share, 3) for share, kind in shares}
 
     def count(self, section: str, name: str) -> int:
         return self.seen.get(section, Counter())[name]
@@ -134,4 +145,4 @@ class Coverage:
         met = {section: dict(sorted(counts.items())) for section, counts in sorted(self.seen.items())}
         known = known_functions()
         functions = {"known": len(known), "entered": len(self.calls & set(known))} if self.calls else None
-        return {"met": met, "never": self.never(), "functions": functions}
+        return {"met": met, "never": self.never(), "functions": functions, "played": self.shares_played()}

@@ -20,6 +20,7 @@ from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.database import TABLE
 from cluster.gameday.explore.recovering import Inspection
 from cluster.gameday.explore.settled import rows_of, unfinished
+from cluster.gameday.explore.subjects import repair
 from cluster.gameday.recovery import CONTROL, REFUSE, STOP, STORAGE
 from cluster.node.inventory import Inventory, NothingArchived
 from cluster.node.rpc import RpcError
@@ -44,6 +45,10 @@ def unrecovered(cluster: ExploredCluster) -> str:
             if problem := _disaster(cluster, rng):
                 return f"disaster {number}: {problem}"
             _use(cluster)
+            # A replica that has log which its leader lacks waits its turn before it uploads that.
+            slots = {group: cluster.watch.last_write(group) for group in cluster.promised()}
+            if problem := repair.stalled_archive(cluster, slots, cluster.sim.now):
+                return f"after disaster {number}: {problem}"
         return _disaster(cluster, rng, damage=scenario.archive_damage, late_hole=scenario.disaster == "hole")
     except ConditionNotMet:
         return f"the recovery did not end: {recovering.progress(cluster)}"[:1500]

@@ -1,7 +1,7 @@
 """The disk faults of scenarios.
 
-The database must survive bit rot only while at most one replica of a group is damaged. Damage to a log stays latent
-until it is read, so each scenario damages only one node.
+The database must survive the loss of data only while a majority of each group keeps its own. Damage to a log stays
+latent until it is read, so each scenario damages only one node, which counts as lost from then on.
 """
 
 from __future__ import annotations
@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import Any
 
 from blackstart.nodes import GroupView
+from cluster.core.paxos.configuration import Member
+from cluster.core.paxos.quorum import Quorum
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults, Undo
 from cluster.gameday.explore.scenario import Action, Skipped
@@ -19,11 +21,37 @@ SCRUB_LIMIT_S = 5.0
 
 
 def wipe(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
-    if not faults.cluster.whole(under_load=True) or faults.rotten not in ("", targets[0]):
-        raise Skipped  # a second lost disk could be the last one with a vote
-    faults.crash(targets[0], lose=True)
-    faults.sim.nodes[targets[0]].disk.wipe()
-    return lambda: faults.boot(targets[0])
+    name, watch = targets[0], faults.cluster.watch
+    if not can_lose(faults, name):
+        raise Skipped
+    for group in watch.groups:
+        for config in watch.configurations(group):
+            faults.wiped.update((group, member.replica) for member in config.members() if member.node == name)
+    faults.crash(name, lose=True)
+    faults.sim.nodes[name].disk.wipe()
+    return lambda: faults.boot(name)
+
+
+def can_lose(faults: ExploredFaults, node: str) -> bool:
+    """Whether a majority of every group keeps its data without this node's. Nodes that are off keep theirs."""
+    watch = faults.cluster.watch
+
+    def is_lost(group: str, member: Member) -> bool:
+        if member.node in (node, faults.rotten) or (group, member.replica) in faults.wiped:
+            return True
+        if faults.sim.count("replica-quarantined", group=group, replica=member.replica):
+            return True
+        return not watch.has_existed(group, member.replica)
+
+    for group in faults.cluster.needed_groups():
+        for config in watch.configurations(group):
+            lost = {member.replica for member in config.members() if is_lost(group, member)}
+            # A log replica has no rows, so it is of no use without the replica for which it stands in.
+            lost |= {member.replica for member in config.voting() if member.stands_for in lost}
+            kept = {member.replica for member in config.voting()} - lost
+            if not Quorum(config).won(kept):
+                return False
+    return True
 
 
 def fail_one_sync(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -46,8 +74,8 @@ def slow_disk(faults: ExploredFaults, action: Action, targets: list[str]) -> Und
 def bit_rot(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo | None:
     """Damage files of one node. It reads them at a restart, in a disk scrub, or during normal operation."""
     name, options = faults.rotten or targets[0], Rot(**action.with_)
-    if (faults.applied["power-off:wipe"] or faults.applied["move"]) and not faults.cluster.whole():
-        raise Skipped  # a replica that is still being built elsewhere counts as damaged
+    if not can_lose(faults, name):
+        raise Skipped
     wanted = options.model_dump(exclude={"then", "seed"})
     fault = faults.inject("bit-rot", [name], wanted, seed=options.seed, groups=tuple(group_views(faults.cluster)))
     faults.rotten = name

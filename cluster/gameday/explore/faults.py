@@ -1,6 +1,7 @@
 """Runs the actions of a scenario on a cluster, and reverts them.
 
-An action that is impossible when it is due is skipped and counted: its group has no leader, say, or its node is off.
+An action may be impossible when it is due: its group has no leader, say, or its node is off. It is tried again, for
+which a schedule may run into overtime, and in the end skipped and counted.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from random import Random
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -21,12 +23,14 @@ from chaos.faults.fields import TABLE
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from chaos.search.result import Coverage, struck
 from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.companions.triggers import Triggers
+from cluster.gameday.explore.companions.triggers import Armed, Triggers
 from cluster.gameday.explore.scenario import HIT, LEADER, Action, Skipped
 from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.sim.simulation import ConditionNotMet
 
 RETRY_S: Final = 0.2
+LAST_FAULT_S: Final = 1.0
+"""A schedule runs into overtime so that its last fault lasts this long, unless that is shorter anyway."""
 ON_ANY_NODE: Final = ("power-off", "pause", "partition", "latency:both-ways")
 """The kinds of action that may target whichever node hit a probe. The others need a storage node."""
 
@@ -52,6 +56,11 @@ class ExploredFaults:
         self.cluster = cluster
         self.sim = cluster.sim
         self.began_s = 0.0
+        self.end_s = 0.0
+        """When the present schedule ends at the earliest."""
+        self._latest_end_s = 0.0
+        self._late: set[int] = set()
+        """The numbers of the actions that are due, and that will be tried before long."""
         self._injections = injections
         self.applied: Counter[str] = Counter()
         self.skipped: Counter[str] = Counter()
@@ -60,6 +69,8 @@ class ExploredFaults:
         """(number of the action from 1, from, until, nodes) in true time, for reports."""
         self.rotten = ""
         """The one node whose files may be damaged."""
+        self.wiped: set[tuple[str, int]] = set()
+        """The group and id of each replica that was on a lost disk."""
         self.messages_left: dict[str, int] = {}
         """For each target of ``power-off:after-messages``, the number of messages left before it loses power."""
         self._due: list[tuple[float, int, Callable[[], object]]] = []
@@ -99,16 +110,17 @@ class ExploredFaults:
 
         return undo
 
-    def play(self, method: Iterable[Action], until_s: float, retries: int = 0) -> None:
+    def play(self, method: Iterable[Action], until_s: float, retries: int = 0, overtime_s: float = 0.0) -> None:
         """Inject and revert the scheduled faults, running the simulation for ``until_s`` seconds."""
         sim, triggers = self.sim, self.triggers
         for number, action in enumerate(method, 1):
-            apply = partial(self.apply, number, action, retries)
-            self.at(sim.now + action.at, partial(triggers.arm, action.when, apply) if action.when else apply)
-        end = sim.now + until_s
+            self.at(sim.now + action.at, partial(self._begin, number, action, retries))
+        self.end_s = sim.now + until_s
+        self._latest_end_s = self.end_s + overtime_s
         while True:
-            due = bool(self._due) and self._due[0][0] <= end
-            self._run_to(self._due[0][0] if due else end)
+            end_s = self._latest_end_s if self._late else self.end_s
+            due = bool(self._due) and self._due[0][0] <= end_s
+            self._run_to(self._due[0][0] if due else end_s)
             if triggers.fired:
                 fire, node = triggers.fired.pop(0)
                 fire(node)
@@ -116,7 +128,37 @@ class ExploredFaults:
                 heapq.heappop(self._due)[2]()
             else:
                 triggers.armed.clear()
+                self._late.clear()
                 return
+
+    def _begin(self, number: int, action: Action, retries: int) -> None:
+        """Inject an action that is due, or let it wait for its probe."""
+        apply, trigger = partial(self.apply, number, action, retries), action.when
+        if trigger is None:
+            apply()
+            return
+        armed = Armed(trigger.probe, trigger.hit, apply, partial(self._can_fire, action))
+        self.triggers.armed.append(armed)
+        if trigger.within is None:
+            return
+
+        def give_up() -> None:
+            if armed not in self.triggers.armed:
+                return
+            self.triggers.armed.remove(armed)
+            self._late.discard(number)
+            if trigger.otherwise == "inject":
+                apply()
+
+        self._late.add(number)
+        self.at(self.sim.now + trigger.within, give_up)
+
+    def _can_fire(self, action: Action, node: str) -> bool:
+        """Whether a node that has hit the action's probe can have its fault, if it is to."""
+        if action.targets != [HIT]:
+            return True
+        role = self.cluster.roles().get(node)
+        return role == "storage" or (role != "client" and action.kind in ON_ANY_NODE)
 
     def _run_to(self, when: float) -> None:
         """Run until a time, or to the end of the instant in which a trigger fires."""
@@ -149,17 +191,26 @@ class ExploredFaults:
             undo = self._injections(action)(self, replace(action, with_=_Options(action)), targets)
         except Skipped:
             if retries > 0:
+                self._late.add(number)
                 self.at(self.sim.now + RETRY_S, partial(self.apply, number, action, retries - 1, hit_by))
             else:
+                self._late.discard(number)
                 self.skipped[kind] += 1
             return
+        self._late.discard(number)
+        self.end_s = self.end_with(action)
         self.applied[kind] += 1
-        self.covered.count_fault(kind, self._struck(action, targets), "probe" if action.when else None)
+        self.covered.count_fault(kind, self._struck(action, targets), "probe" if hit_by else None)
         self.triggers.injected(kind, action.for_)
         self.sim.note("fault", kind=kind, targets=targets)
         self.done.append((number, self.sim.now, self.sim.now + action.for_, targets))
         if undo is not None:
             self.at(self.sim.now + action.for_, undo)
+
+    def end_with(self, action: Action) -> float:
+        """When the schedule ends at the earliest, if this action is injected now."""
+        wanted_s = self.sim.now + min(action.for_, LAST_FAULT_S)
+        return min(max(self.end_s, wanted_s), self._latest_end_s)
 
     def _struck(self, action: Action, targets: list[str]) -> str:
         if action.targets == [LEADER]:
@@ -170,10 +221,7 @@ class ExploredFaults:
     def resolve(self, action: Action, hit_by: str) -> list[str]:
         """The action's targets. Raises :class:`Skipped` if none exists (no leader, or a smaller cluster)."""
         if action.targets == [HIT]:
-            role = self.cluster.roles().get(hit_by)
-            if not hit_by or role == "client" or (role != "storage" and action.kind not in ON_ANY_NODE):
-                raise Skipped
-            return [hit_by]
+            return [hit_by or self._instead_of_a_hit(action)]
         if action.targets != [LEADER]:
             there = [name for name in action.targets if name in self.sim.nodes]
             if action.targets and not there:
@@ -183,6 +231,14 @@ class ExploredFaults:
         if leader is None:
             raise Skipped
         return [leader]
+
+    def _instead_of_a_hit(self, action: Action) -> str:
+        """The target of an action whose probe has not come: some storage node that runs."""
+        roles = self.cluster.roles()
+        running = [name for name in self.sim.running() if roles.get(name) == "storage"]
+        if action.when is None or not running:
+            raise Skipped
+        return Random(f"{self.sim.seed}/{self.sim.now}/{len(self.done)}").choice(running)
 
     def heal(self, dark: str = "") -> None:
         """Revert all faults. The zone or node ``dark`` is powered off instead, if every group has a quorum without

@@ -66,7 +66,7 @@ class Corpus:
         method = [it for it in parent.method if it.at <= at or (it.at < end and rng.random() < 0.5)]
         method.append(replace(_action(parent, draw), at=at, when=Trigger(probe)))
         for _ in range(rng.randint(0, 2)):
-            method.append(replace(_action(parent, draw), at=at, when=Trigger(hit=rng.randint(1, 12))))
+            method.append(replace(_action(parent, draw), at=at, when=draw.step(12)))
         return with_method(replace(parent, safety_s=end), method)
 
 

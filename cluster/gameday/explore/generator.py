@@ -16,9 +16,9 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.gameday.explore import features
+from cluster.gameday.explore import features, tables
 from cluster.gameday.explore.scenario import BOOTSTRAP_S, HIT, LEADER, NODES_MAX, OPS, Action, Scenario, Trigger
-from cluster.gameday.explore.subjects import knobs
+from cluster.gameday.explore.subjects import encryption, knobs, releases
 
 DRIFT_PERCENT_MAX: Final = 0.45
 """How far a clock may run from true time: less than half of the drift that leases allow for."""
@@ -82,6 +82,10 @@ class Draw(NamedTuple):
         """Choose a node whose replicas can all be rebuilt from peers."""
         return self._node(self.stateful if len(self.admins) > 1 else self.storage)
 
+    def step(self, steps_max: int) -> Trigger:
+        """A trigger for one of the next steps of whatever protocol runs."""
+        return Trigger(hit=self.rng.randint(1, steps_max), within=self.seconds(*WITHIN_S), otherwise="inject")
+
     def seconds(self, shortest: float, longest: float) -> float:
         """A log-uniform random duration."""
         return round(float(shortest * (longest / shortest) ** self.rng.random()), 4)
@@ -105,6 +109,10 @@ def _partition(draw: Draw) -> Action:
     elif rng.random() < 0.3:
         others = rng.sample(draw.stateful, rng.randint(1, len(draw.stateful) - 1))
         options["from"] = [f"node={name}" for name in sorted(others)]
+        if set(others) <= set(targets):
+            del options["from"]
+    if options.get("from") == "role=storage" and set(draw.storage) <= set(targets):
+        del options["from"]  # or it would cut nothing
     return Action("partition", 0, draw.seconds(0.3, 6), targets, options)
 
 
@@ -216,6 +224,10 @@ ACTIONS_MAX: Final = (3, 8, 16)
 STRIKES_MAX: Final = 5
 STEPS_MAX: Final = 30
 """The most steps of a protocol that a trigger waits for."""
+WITHIN_S: Final = (1.0, 4.0)
+"""How long a trigger waits for its step. Most protocols are over by then, and its action is injected all the same."""
+RETRIES: Final = 50
+OVERTIME_S: Final = 10.0
 LONG: Final = 0.02
 """The share of seeds in which all times are ``STRETCH`` times as long, at a lower rate."""
 STRETCH: Final = 5
@@ -246,9 +258,12 @@ def generate(seed: int, plant: str | None = None, wanted: Collection[str] = ()) 
 
 
 def with_method(scenario: Scenario, method: list[Action]) -> Scenario:
-    """Return the scenario with these actions, in order of time."""
+    """Return the scenario with these actions, in order of time. Operations that earlier ones rule out are changed."""
     replacing = any(action.kind in REPLACING for action in method)
-    return replace(scenario, method=sorted(method, key=lambda it: it.at), dark="" if replacing else scenario.dark)
+    method = sorted(method, key=lambda action: action.at)
+    for make_possible in (tables.possible, releases.possible, encryption.possible):
+        method = list(make_possible(scenario, method))
+    return replace(scenario, method=method, dark="" if replacing else scenario.dark)
 
 
 def strike(draw: Draw) -> Action:
@@ -261,7 +276,7 @@ def _after(cause: Action, action: Action, draw: Draw, scenario: Scenario) -> Act
     """Make an action wait for one of the steps that follow the start or the end of another one."""
     end = round(cause.at + cause.for_, 4)
     at = end if end < scenario.safety_s and draw.rng.random() < 0.5 else cause.at
-    return replace(action, at=at, when=Trigger(hit=draw.rng.randint(1, draw.rng.choice([STEPS_MAX // 4, STEPS_MAX]))))
+    return replace(action, at=at, when=draw.step(draw.rng.choice([STEPS_MAX // 4, STEPS_MAX])))
 
 
 def _narrow(seed: int, plant: str | None) -> Scenario:
@@ -304,7 +319,8 @@ def _narrow(seed: int, plant: str | None) -> Scenario:
         safety_s=safety,
         method=method,
         dark=rng.choice(["b", "c", *draw.storage]) if rng.random() < 0.7 else "",
-        retries=20,
+        retries=RETRIES,
+        overtime_s=OVERTIME_S,
     )
 
 

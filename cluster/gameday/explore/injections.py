@@ -6,8 +6,9 @@ reorder messages, change the rate of a monotonic clock, or cut the power at the 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import msgspec
 
@@ -25,6 +26,8 @@ from cluster.node.control.catalog import Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.network import LinkProfile
 from loadgen.schema import later_body
+
+T = TypeVar("T")
 
 HAND_OVER_S: Final = 4.0
 ENDED_BY_HEALING: Final = ("power-off", "pause", "partition", "disk-error", "disk-full", "disk-read-only")
@@ -184,14 +187,23 @@ def _move(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
     admin = faults.cluster.acting()
     if admin is None or admin.catalog is None or not faults.cluster.whole(under_load=True):
         raise Skipped
-    groups = faults.cluster.groups()
-    record = admin.catalog.groups.get(groups[int(action.with_["of"]) % len(groups)])
-    if record is None or record.swap is not None:
-        raise Skipped
-    leaving = record.members[int(action.with_["pick"]) % len(record.members)]
-    chosen = _spare(admin, admin.catalog, record, leaving)
-    if chosen is None:
-        raise Skipped
+    records = [admin.catalog.groups.get(group) for group in _from(faults.cluster.groups(), action.with_["of"])]
+    for record in records:
+        if record is None or record.swap is not None:
+            continue
+        for leaving in _from(record.members, action.with_["pick"]):
+            if (chosen := _spare(admin, admin.catalog, record, leaving)) is not None:
+                _swap(admin, record, leaving, chosen)
+                return
+    raise Skipped
+
+
+def _from(items: Sequence[T], number: int) -> list[T]:
+    """All items, beginning with the one of that number, modulo their count."""
+    return [items[(number + step) % len(items)] for step in range(len(items))]
+
+
+def _swap(admin: ControlState, record: GroupRecord, leaving: Placed, chosen: Candidate) -> None:
     add = Placed(record.next_replica, chosen.node, chosen.az, chosen.rack, chosen.disk)
     swap = msgspec.structs.replace(record, swap=Swap(add, leaving.replica), next_replica=record.next_replica + 1)
     admin.world.spawn(_ask(admin, record, swap), "explorer-move")

@@ -118,6 +118,9 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     acknowledged: int
     fingerprint: int
     seen: dict[str, dict[str, int]]
+    drawn: dict[str, int] = {}
+    played: dict[str, int] = {}
+    """The actions of the method by kind, and those of them that were carried out."""
     covered: Coverage = msgspec.field(default_factory=Coverage)
     """As the search of any system counts it."""
     calls: list[str] | None = None
@@ -177,6 +180,8 @@ def play(
             acknowledged=cluster.acknowledged(),
             fingerprint=cluster.sim.fingerprint,
             seen=_seen(cluster, faults),
+            drawn=Counter(action.kind for action in scenario.method),
+            played=Counter(scenario.method[number - 1].kind for number in done),
             covered=_covered(cluster, faults, len(left)),
             calls=calls.names() if calls is not None else None,
             callbacks=cluster.sim.loop.callbacks,
@@ -228,7 +233,7 @@ def _play(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
     faults.began_s = sim.now
     cluster.probes.buggify = Buggify(scenario.seed, scenario.buggify) if scenario.buggify else None
     cluster.set_load()
-    faults.play(scenario.method, scenario.safety_s, scenario.retries)
+    faults.play(scenario.method, scenario.safety_s, scenario.retries, scenario.overtime_s)
     cluster.set_load()
     finding = _progress(cluster, faults) or _recovery(cluster, faults) or _judge(cluster) or _costs(cluster, faults)
     if finding is None and scenario.archive and scenario.disaster and (text := unrecovered(cluster)):

@@ -61,11 +61,15 @@ class Skipped(Exception):
 OPS: Final[dict[str, float]] = {"put": 0.2, "cput": 0.14, "update": 0.14, "delete": 0.06, "get": 0.26, "eget": 0.2}
 
 
-class Trigger(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Trigger(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """Delays an action until a probe (:mod:`cluster.sim.probes`) is hit for the n-th time since the action was due."""
 
     probe: str = ANY_STEP
     hit: Annotated[int, msgspec.Meta(ge=1)] = 1
+    within: Annotated[float, msgspec.Meta(gt=0)] | None = None
+    """How long the action waits; by default, until the end of the schedule."""
+    otherwise: Literal["skip", "inject"] = "skip"
+    """If the probe has not come by then."""
 
 
 class Action(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -187,6 +191,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     method: list[Action] = []
     retries: int = 0
     """How often an action is tried again if it is impossible, for example because its group has no leader."""
+    overtime_s: float = 0.0
+    """How long the schedule may go on after ``safety_s``, for actions that are late."""
     dark: str = ""
     """A zone or node that is down in the liveness phase; the remaining quorum must make progress."""
 

@@ -6,12 +6,15 @@ outcome may take effect at any later time.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from cluster.api import OPERATIONS
 from cluster.gameday.explore.cluster import ExploredCluster, TableRequest
 from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.scenario import Action, Skipped
+from cluster.gameday.explore.scenario import Action, Scenario, Skipped
 from cluster.node.rpc import RpcError
 from loadgen.schema import table_body
 
@@ -20,6 +23,18 @@ CONTROL_S: Final = 8.0
 
 NAMES: Final = ("other-0", "other-1")
 MADE, DELETED = "CreateTable", "DeleteTable"
+
+
+def possible(scenario: Scenario, method: Iterable[Action]) -> Iterator[Action]:
+    """The actions, with a table made where there would be none to delete, and the reverse."""
+    count = 0
+    for action in method:
+        if action.action == "delete-table" and count == 0:
+            action = replace(action, action="make-table")
+        elif action.action == "make-table" and count == len(NAMES):
+            action = replace(action, action="delete-table")
+        count += {"make-table": 1, "delete-table": -1}.get(action.action, 0)
+        yield action
 
 
 def make(faults: ExploredFaults, action: Action, targets: list[str]) -> None:

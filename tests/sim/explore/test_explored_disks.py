@@ -95,6 +95,14 @@ def test_rows_outlive_a_time_in_which_no_disk_of_their_group_can_be_read() -> No
     assert "tree-damage" not in outcome.seen["events"]
 
 
+def test_a_disk_is_lost_while_another_replica_is_off_but_not_before_a_lost_one_is_replaced() -> None:
+    off = Action("power-off", 1.0, 3.0, ["storage-b1"])
+    first, second = (Action("power-off", 1.5, 0.2, [name], {"wipe": True}) for name in (VICTIM, "storage-a1"))
+    outcome = play(Scenario(seed=3, safety_s=4.0, method=[off, first, second]))
+    assert outcome.finding is None
+    assert [line.split()[1] for line in outcome.unplayed] == ["3"]
+
+
 def test_rot_stays_on_one_node() -> None:
     outcome = played(rot(3.0, "log", "bit-flip", ""), rot(4.0, "log", "bit-flip", "restart", "storage-a1"))
     assert outcome.seen["faults"] == {"bit-rot": 2}

@@ -67,6 +67,27 @@ def test_a_trigger_that_never_fires_changes_nothing():
     assert play(replace(CALM, method=[waiting])).fingerprint == play(CALM).fingerprint
 
 
+@pytest.mark.parametrize(("otherwise", "injected"), [("skip", []), ("inject", [0.5])])
+def test_a_trigger_waits_only_until_its_deadline(otherwise, injected):
+    waiting = Action("power-off", 0.1, 0.2, [HIT], when=Trigger("split-proposed", within=0.4, otherwise=otherwise))
+    _, _, (first, *others) = observed(replace(CALM, method=[Action("burst", 0, 0, [], {"factor": 1}), waiting]))
+    assert [fault["t"] - first["t"] for fault in others] == pytest.approx(injected)
+
+
+def test_a_schedule_runs_into_overtime_for_an_action_that_is_late():
+    first, second = Action("pause", 0.1, CALM.safety_s, ["storage-a1"]), Action("pause", 0.2, 0.1, ["storage-a1"])
+    late = replace(CALM, method=[first, second], retries=50)
+    assert (play(late).drawn, play(late).played) == ({"pause": 2}, {"pause": 1})
+    assert play(replace(late, overtime_s=1)).played == {"pause": 2}
+
+
+@pytest.mark.slow
+def test_nearly_all_drawn_actions_are_played():
+    outcomes = [play(generate(seed)) for seed in range(30)]
+    drawn, played = (sum(sum(getattr(one, name).values()) for one in outcomes) for name in ("drawn", "played"))
+    assert played >= 0.95 * drawn > 0
+
+
 def test_a_fault_of_the_bootstrap_precedes_the_table():
     _, hits, (struck,) = observed(replace(CALM, bootstrap=[Action("power-off", 0, 9, [HIT], when=Trigger(hit=5))]))
     assert struck["t"] < min(at for at, _, probe in hits if probe == "event:table-creating")

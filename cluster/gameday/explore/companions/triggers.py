@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from cluster.gameday.explore.scenario import ANY_STEP, Trigger
+from cluster.gameday.explore.scenario import ANY_STEP
 from cluster.sim.simulation import Simulation
 
 LATELY_S: Final = 1.2
@@ -18,11 +18,15 @@ AFTERMATH_S: Final = 1.0
 """A fault counts as active for this long after its end: recovery is part of it."""
 
 
-@dataclass(slots=True)
-class _Armed:
+@dataclass(slots=True, eq=False)
+class Armed:
+    """An action that waits for a probe."""
+
     probe: str
     hits_left: int
     action: Callable[[str], None]
+    accepts: Callable[[str], bool]
+    """Whether a node may fire it. If the node of the last hit may not, it waits for the next."""
 
 
 class Triggers:
@@ -33,16 +37,13 @@ class Triggers:
         self.hits: Counter[str] = Counter()
         self.reached: dict[tuple[str, str], float] = {}
         """When each pair of a probe and an active kind of fault first occurred."""
-        self.armed: list[_Armed] = []
+        self.armed: list[Armed] = []
         self.fired: list[tuple[Callable[[str], None], str]] = []
         """Actions, each with the node that hit its probe."""
         self._last_s: dict[str, float] = {}
         self._active: dict[str, float] = {}
         """Until when, by kind of fault."""
         self._injected_s = -math.inf
-
-    def arm(self, trigger: Trigger, action: Callable[[str], None]) -> None:
-        self.armed.append(_Armed(trigger.probe, trigger.hit, action))
 
     def injected(self, kind: str, for_s: float) -> None:
         """Note that a fault is active from now on."""
@@ -60,6 +61,6 @@ class Triggers:
         for armed in self.armed[:] if self.armed else ():
             if armed.probe == probe or (armed.probe == ANY_STEP and now - last_s > LATELY_S):
                 armed.hits_left -= 1
-                if armed.hits_left <= 0:
+                if armed.hits_left <= 0 and armed.accepts(node):
                     self.armed.remove(armed)
                     self.fired.append((armed.action, node))

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from random import Random
 from typing import Final
+
+from msgspec.structs import replace
 
 from cluster.api import OPERATIONS
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.companions.secrecy import Secrecy
 from cluster.gameday.explore.database import TABLE
 from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.scenario import IDENTITY, Action, Skipped
+from cluster.gameday.explore.scenario import IDENTITY, Action, Scenario, Skipped
 from cluster.node.rpc import RpcError
 from loadgen.schema import CUSTOMER_KEY
 
@@ -29,6 +32,18 @@ def draw(rng: Random) -> Action:
     if kind == 1:
         return Action("partition", 0, length, [IDENTITY], {"direction": "both", "from": "role=storage"})
     return Action("disable-key", 0, length)
+
+
+def possible(scenario: Scenario, method: Sequence[Action]) -> Iterator[Action]:
+    """The actions, with an outage of the key service wherever :func:`disable_key` would be skipped."""
+    has_late_key = any(action.action == "give-key" for action in method)
+    may_disable = not (has_late_key or scenario.streamed or scenario.backups)
+    for action in method:
+        if action.action == "disable-key":
+            if not may_disable:
+                action = replace(action, action="power-off", targets=[IDENTITY])
+            may_disable = False
+        yield action
 
 
 def give_key(faults: ExploredFaults, action: Action, targets: list[str]) -> None:
@@ -51,7 +66,7 @@ def disable_key(faults: ExploredFaults, action: Action, targets: list[str]) -> N
     cluster, scenario = faults.cluster, faults.cluster.scenario
     if cluster.secrecy is None or scenario.streamed or scenario.backups or faults.applied[action.action]:
         raise Skipped
-    until = min(faults.sim.now + action.for_, faults.began_s + scenario.safety_s)
+    until = min(faults.sim.now + action.for_, faults.end_with(action))
     cluster.spawn(_disable(cluster, cluster.secrecy, until))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from random import Random
 from typing import Final
 
@@ -38,6 +39,24 @@ def mix(scenario: Scenario, rng: Random) -> Scenario:
         older=sorted(rng.sample(names, rng.randint(1, len(names)))),
         method=sorted(method, key=lambda action: action.at),
     )
+
+
+def possible(scenario: Scenario, method: Iterable[Action]) -> Iterator[Action]:
+    """The actions, with deployments and rollbacks that change some node's release, and no rollback after activation."""
+    older, is_activated = set(scenario.older), False
+    for action in method:
+        is_activated = is_activated or action.action == "activate"
+        if action.action not in ("deploy", "roll-back"):
+            yield action
+            continue
+        can_deploy = not older.isdisjoint(action.targets)
+        can_roll_back = not (is_activated or older.issuperset(action.targets))
+        if can_roll_back and (action.action == "roll-back" or not can_deploy):
+            older.update(action.targets)
+            yield msgspec.structs.replace(action, action="roll-back")
+        elif can_deploy:
+            older.difference_update(action.targets)
+            yield msgspec.structs.replace(action, action="deploy")
 
 
 def deploy(faults: ExploredFaults, action: Action, targets: list[str]) -> None:

@@ -33,7 +33,7 @@ def split(faults: ExploredFaults, action: Action, targets: list[str]) -> Undo:
     if admin is None or not groups or not cluster.scenario.splits:
         raise Skipped
     group, down = groups[int(action.with_["of"]) % len(groups)], list[str]()
-    until = min(sim.now + min(WATCH_S, action.for_), faults.began_s + cluster.scenario.safety_s)
+    until = min(sim.now + min(WATCH_S, action.for_), faults.end_with(action))
 
     async def play() -> None:
         with suppress(RpcError):

@@ -113,7 +113,7 @@ STEPS = (
     ),
     slow("promises", " ".join(PROMISES), using(PLATFORM, TARGET_FILES, ISOLATION), 700),
     slow("audit", f"-n 3 {AUDIT} -k 'not ({TIMED})'", using(PLATFORM, TARGET_FILES, AUDITS), 500),
-    slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), SYSTEMS), 400),
+    slow("journeys", f"-n 3 {JOURNEYS}", (*using(PLATFORM, TARGET_FILES, AUDITS), AUDIT, SYSTEMS), 400),
     slow("alerts", f"-n 2 {ALERTS}", (*using(PLATFORM, TARGET_FILES, AUDITS), AUDIT), 400),
     slow("search", f"-n 2 {SEARCH}", (*using(PLATFORM, TARGET_FILES, AUDITS), AUDIT, SYSTEMS), 450),
     slow("kubernetes", f"{KUBERNETES} -k etcd", (*using(PLATFORM, TARGET_FILES, PODS), "Dockerfile"), 300),

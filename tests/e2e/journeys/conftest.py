@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from blackstart._shared.locks import locked
+from tests.e2e.audit.conftest import rabbitmq_image as rabbitmq_image
 from tests.e2e.systems.conftest import project as project
 from tests.e2e.systems.images import files_in, image_of, postgresql_files
 from tests.helpers.places import ROOT

@@ -2,8 +2,9 @@ x-python: &python
   image: ${IMAGE}
   environment: {PYTHONPATH: "/packages:/project", CAREFUL: "${CAREFUL}", C_FORCE_ROOT: "1"}
   volumes: ["./:/project:ro"]
-  depends_on: [redis]
+  depends_on: [redis, rabbitmq]
 services:
+  rabbitmq: {image: "${RABBITMQ_IMAGE}", hostname: rabbitmq, volumes: [/data]}
   redis: {image: "${IMAGE}", command: redis-server --protected-mode no}
   web:
     <<: *python

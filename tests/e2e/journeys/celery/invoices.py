@@ -7,12 +7,11 @@ import time
 from celery import Celery
 from redis import Redis
 
-app = Celery("invoices", broker="redis://redis")
+# With Redis as the broker, a job is lost however late it is acknowledged if the worker dies just after taking it.
+app = Celery("invoices", broker="amqp://rabbitmq")
 store = Redis("redis", db=1, decode_responses=True)
 if os.environ["CAREFUL"] == "yes":
-    app.conf.update(
-        task_acks_late=True, task_reject_on_worker_lost=True, broker_transport_options={"visibility_timeout": 10}
-    )
+    app.conf.update(task_acks_late=True, task_reject_on_worker_lost=True)
 
 
 @app.task

@@ -1,3 +1,3 @@
 write: {post: /invoices, json: {order: "{value}"}, status: 202}
-read: {get: "/invoices/{value}", within: 3m}
+read: {get: "/invoices/{value}", within: 90s}
 list: {get: /invoices, items: "@"}

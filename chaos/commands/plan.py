@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+from contextlib import ExitStack
 from typing import Annotated
 
 import typer
 
 from blackstart.errors import Deviation
 from chaos.commands import remote
+from chaos.commands.compose.flags import Allowed, ComposeOption, PrivateCopy, Profiles, Skipped
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.show import show_plan
 from chaos.commands.terminal import console
@@ -27,15 +29,26 @@ def plan(
     seed: Annotated[int | None, typer.Option(min=0, help="Override the playbook's seed.")] = None,
     values: ValuesOption = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print plan.json on stdout.")] = False,
+    compose: ComposeOption = None,
+    profiles: Profiles = None,
+    skipped: Skipped = None,
+    allowed: Allowed = None,
     context: remote.Context = None,
     namespace: remote.Namespace = None,
     image: remote.Image = None,
     storage_class: remote.StorageClass = None,
 ) -> None:
-    """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched."""
+    """Resolve a playbook: targets, times, what each fault does and how it is undone. Nothing is touched.
+
+    With --compose, a private copy is started for that, and removed.
+    """
     environment = environment_of(runtime, cluster, targets, remote.flags_of(context, namespace, image, storage_class))
-    prepared = environment.prepare(playbook, seed, values or ())
-    warnings = environment.examine(prepared)
+    private_copy = PrivateCopy.of(targets, compose, profiles, skipped, allowed)
+    with ExitStack() as stack:
+        if private_copy is not None:
+            environment = stack.enter_context(private_copy.started_for(playbook, values or ()))
+        prepared = environment.prepare(playbook, seed, values or ())
+        warnings = environment.examine(prepared)
     if as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
     else:

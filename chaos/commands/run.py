@@ -15,7 +15,7 @@ from rich.markup import escape
 
 from blackstart.errors import ExitCode, InputError
 from chaos.commands import remote
-from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
+from chaos.commands.compose.flags import Allowed, ComposeOption, PrivateCopy, Profiles, Skipped
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
 from chaos.commands.live import Display
 from chaos.commands.operating.accept import AcceptOption
@@ -29,7 +29,6 @@ from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import ExternalTarget, Prepared
-from chaos.playbook import find
 from chaos.search.player import Player
 from chaos.systems.environment import Environment
 from reports.phrases import counted
@@ -87,8 +86,7 @@ def run(
     """Run a game day: deploy, start the load, inject and revert faults, verify, and write a report."""
     flags = remote.flags_of(context, namespace, image, storage_class)
     environment = environment_of(runtime, cluster, targets, flags, plant=plant, keep=keep)
-    if (compose and not targets) or ((profiles or skipped or allowed) and not compose):
-        raise InputError("--compose needs --targets; --profile, --skip and --allow need both")
+    private_copy = PrivateCopy.of(targets, compose, profiles, skipped, allowed)
     scenario = None if cluster or targets else deployer(GIVE_TARGETS).scenario(playbook)
     if repeats and (notify or keep or scenario):
         raise InputError("--repeat cannot go with --notify, --keep or a scenario of the simulator")
@@ -105,13 +103,8 @@ def run(
     if not dry and out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     with ExitStack() as stack:
-        if compose and targets:
-            from chaos.commands.compose.options import Subject
-
-            find(playbook)  # before anything is built
-            environment = stack.enter_context(
-                Subject(compose, profiles, skipped, allowed).environment(targets, values or ())
-            )
+        if private_copy is not None:
+            environment = stack.enter_context(private_copy.started_for(playbook, values or ()))
         prepared = environment.prepare(playbook, seed, values or ())
         people = results() if dry else console()
         audience = audience_of(notify, prepared, people, silence=silence)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import secrets
 import shlex
 import tempfile
@@ -37,6 +38,9 @@ from chaos.systems.environment import Environment
 from chaos.systems.external import file
 from chaos.systems.external.environment import TargetFileEnvironment
 from reports.phrases import listed
+
+SCENARIO = re.compile(rb"^explore: \d", re.MULTILINE)
+REPEATS_MIN = 4
 
 
 class Request(NamedTuple):
@@ -112,6 +116,10 @@ def _say(text: str) -> None:
 
 
 def _refuse_contradictions(request: Request) -> None:
+    for path in request.files:
+        if path.is_file() and SCENARIO.search(path.read_bytes()):
+            hint = f"Play it with: blackstart explore --replay {shlex.quote(str(path))}"
+            raise InputError(f"{path} is a scenario of the simulator, not a Compose file", hint=hint)
     of_a_copy = request.files or request.profiles or request.skipped or request.allowed
     if request.in_place and (of_a_copy or request.targets is None):
         raise InputError("--in-place needs --targets, and goes with no Compose file or option for a private copy")
@@ -199,6 +207,8 @@ def _show(record: Record, request: Request, place: Place, directory: Path, out: 
     if violation is not None:
         why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"
         lines += violation.lines(_command_for(violation.playbook, request, place), why_not_shrunk)
+        if violation.played and request.repeats < REPEATS_MIN:
+            lines.append("so few plays say little about how often it fails: play it again with --repeat 10")
     if violation is None or (starts_afresh and not violation.is_finished):
         lines.append(f"to go on, repeat the command with: --resume {shlex.quote(str(directory))}")
     show_result(record.verdict, lines, out, wraps=False)

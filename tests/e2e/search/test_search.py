@@ -50,6 +50,8 @@ def found(blackstart):
 def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
     blackstart = set_up(project, "etcd")
     assert sum(len(FILES[name].splitlines()) for name in ("targets.yaml", "bad-day.yaml")) <= 30
+    code, plan = blackstart.call("plan", "bad-day.yaml", *ON_A_COPY, "--json", timeout_s=120)
+    assert (code, len(plan["actions"])) == (0, 4), blackstart.said()
     code, verdict = blackstart.call("run", "bad-day.yaml", *ON_A_COPY, "--json", timeout_s=300)
     assert code == 0, blackstart.said()
     assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"] * 4

@@ -36,7 +36,7 @@ def play(project, playbook, targets="targets.yaml"):
 
 @pytest.mark.parametrize(("careful", "expected"), [("no", (1, {"never-finished"})), ("yes", (0, set()))])
 def test_celery_never_finishes_the_jobs_of_a_killed_worker_unless_it_acknowledges_late(
-    start, rabbitmq_image, careful, expected
+    rabbitmq_image, start, careful, expected
 ):
     project = start("celery", CAREFUL=careful, RABBITMQ_IMAGE=rabbitmq_image)
     project.await_output("ready.", "worker")

@@ -14,8 +14,11 @@ import time
 from collections.abc import Iterable
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
+from pathlib import Path
 from statistics import geometric_mean, median
 from types import ModuleType
+
+from msgspec.structs import replace
 
 from cluster.gameday.explore.feedback import Corpus
 from cluster.gameday.explore.language.file import to_yaml
@@ -47,8 +50,8 @@ def culprits(scenario: Scenario, suspects: list[str]) -> list[str]:
     return [bug for bug in suspects if play_safely(Run(scenario), together([bug])).finding]
 
 
-def search(start: int, bugs: list[str], cap_s: float, mutants: int) -> dict[str, float]:
-    """Core-seconds from one start to each bug, at most ``cap_s``."""
+def search(start: int, bugs: list[str], cap_s: float, mutants: int, out: Path) -> dict[str, float]:
+    """Core-seconds from one start to each bug, at most ``cap_s``. What finds a bug is saved in ``out``."""
     times, left, pool = dict.fromkeys(bugs, cap_s), bugs[:], together(bugs)
     corpus, began = Corpus(start), time.process_time()
     for run in runs(range(start, sys.maxsize), None, (), corpus, mutants):
@@ -60,6 +63,8 @@ def search(start: int, bugs: list[str], cap_s: float, mutants: int) -> dict[str,
         if outcome.finding is not None:
             for bug in culprits(run.scenario, left):
                 print(f"from {start}: {bug} after {spent_s:.1f} s", file=sys.stderr)
+                found = replace(run.scenario, plant=names()[bug])
+                (out / f"{found.plant}-{start}.yaml").write_text(to_yaml(found))
                 times[bug] = spent_s
                 left.remove(bug)
             pool, began = together(left), time.process_time() - spent_s
@@ -73,9 +78,12 @@ def main() -> None:
     parser.add_argument("--cap", type=float, default=300.0, help="core-seconds for each start")
     parser.add_argument("--mutants", type=int, default=MUTANTS, help="for each seed")
     parser.add_argument("--jobs", type=int, default=1, help="starts searched at once")
+    parser.add_argument("--out", type=Path, default=Path("runs/explore"), help="for the scenarios that find a bug")
     args = parser.parse_args()
+    args.out.mkdir(parents=True, exist_ok=True)
+    searching = partial(search, bugs=args.bugs, cap_s=args.cap, mutants=args.mutants, out=args.out)
     with ProcessPoolExecutor(args.jobs) as pool:
-        found = list(pool.map(partial(search, bugs=args.bugs, cap_s=args.cap, mutants=args.mutants), args.starts))
+        found = list(pool.map(searching, args.starts))
     medians = {bug: median(times[bug] for times in found) for bug in args.bugs}
     print("| Fixed by | Core-seconds |\n| --- | --- |")
     for bug, took_s in medians.items():

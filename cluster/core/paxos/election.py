@@ -44,6 +44,8 @@ from cluster.core.paxos.messages import (
 from cluster.core.paxos.quorum import Quorum
 from cluster.core.paxos.state import Asking, Candidacy, GatheredPromise, PaxosState
 
+ASK_FACTOR_MAX = 8
+
 # --- waiting ----------------------------------------------------------------------------------------------------------
 
 
@@ -101,7 +103,7 @@ def _ask(state: PaxosState, now: float) -> None:
         return
     state.token += 1
     state.asking = Asking(state.token, set())
-    state.deadline = now + state.options.ask_s
+    state.deadline = now + state.options.ask_s * state.ask_factor
     if may_lead and leadership.objection(state, state.me, now) is None:
         state.asking.free.add(state.me)
         if state.quorum.won(state.asking.free):
@@ -137,7 +139,12 @@ def on_ask_reply(state: PaxosState, sender: int, message: AskReply, now: float) 
     if message.promised > state.stepped_down:
         state.stepped_down = NO_BALLOT  # somebody else took over, or is about to
     asking = state.asking
-    if asking is None or message.token != asking.token or not message.free:
+    if not message.free:
+        return
+    if asking is None or message.token != asking.token:
+        if state.candidacy is None and state.deadline is not None:
+            # Or nobody could ever be elected where a round trip takes longer than the wait.
+            state.ask_factor = min(2 * state.ask_factor, ASK_FACTOR_MAX)
         return
     asking.free.add(sender)
     if state.me in asking.free and state.quorum.won(asking.free):

@@ -44,6 +44,7 @@ def lead(state: PaxosState, candidacy: Candidacy, adopted: Sequence[Entry], now:
     log = state.log
     leading = Leading(log.last_slot + 1, candidacy.cause, lease_deadline=now + state.options.step_down_s)
     state.candidacy, state.deadline, state.attempts, state.sought = None, None, 0, None
+    state.ask_factor = 1
     state.leading, state.leader = leading, state.promised
     state.changed = True
     for member in log.config.members():
@@ -191,7 +192,7 @@ def on_accept(state: PaxosState, sender: int, message: Accept, now: float) -> No
     epoch = leadership.confirm(state, message, now)
     if epoch:
         state.reply_epoch = epoch
-    state.attempts = 0
+    state.attempts, state.ask_factor = 0, 1
     if leadership.settled(state, now):
         state.deadline = state.asking = None
         state.doubt = causes.NONE

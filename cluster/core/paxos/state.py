@@ -295,6 +295,8 @@ class PaxosState:
     now: float = 0.0
     deadline: float | None = None
     attempts: int = 0
+    ask_factor: int = 1
+    """By which a pre-vote waits longer, because replies to earlier ones came too late."""
     token: int = 0
     round_seen: int = 0
     stepped_down: Ballot = NO_BALLOT

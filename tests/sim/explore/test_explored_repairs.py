@@ -315,3 +315,9 @@ def test_a_synced_batch_stays_durable_for_the_invariants_when_its_file_rots():
     content.sync(1)
     content.replace(b"ba")
     assert content.synced_end == 5
+
+
+def test_a_leader_is_elected_although_a_round_trip_outlasts_the_first_pre_vote():
+    off = Action("power-off", 0.5, 0.1, ["leader"])
+    outcome = play(Scenario(seed=3, clients=1, rate=4.0, delay_s=0.1, safety_s=1.0, method=[off]))
+    assert outcome.finding is None, outcome.finding

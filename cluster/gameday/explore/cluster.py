@@ -81,6 +81,7 @@ class ExploredCluster(SimulatedDatabase):
         )  # fmt: skip
         super().__init__(scenario.seed, profile, scenario.pairs)
         self.scenario = scenario
+        self.tokens = scenario.tokens
         self.planted = planted
         self.probes = self.sim.probes = Probes()
         self.scrub_rate = ScrubRate(self.sim, scenario.scrub_bytes_per_s)

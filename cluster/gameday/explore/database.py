@@ -125,6 +125,8 @@ class ExploringClient:
 
     async def _send(self, planned: PlannedOperation) -> tuple[int, bytes]:
         body = msgspec.json.decode(body_of(planned, ITEM_BYTES, indexed=self.database.profile.indexed))
+        if planned.op == "twrite" and self.database.tokens:
+            body["ClientRequestToken"] = f"{self.writer}-{self._last}"
         return await self.carry_out(API[planned.op], body)
 
     async def carry_out(self, name: str, body: Any) -> tuple[int, bytes]:
@@ -157,6 +159,8 @@ class SimulatedDatabase:
         self.profile = profile
         self.pairs = pairs
         """The share of arrivals that are two conditional puts in one transaction; only routers can send these."""
+        self.tokens = False
+        """Whether the write transactions of the workload have a client token."""
         self.nodes: dict[str, Node] = {}
         self.clients: list[ExploringClient] = []
         self.history: list[Operation] = []

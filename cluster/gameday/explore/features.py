@@ -103,7 +103,8 @@ def _transactions(scenario: Scenario, rng: Random) -> Scenario:
         ops=scenario.ops | load,
     )
     routers = [name for name, _, _, _ in widened.client_nodes()]
-    return _with_actions(widened, rng, lambda: _on_router(rng, routers))
+    widened = _with_actions(widened, rng, lambda: _on_router(rng, routers))
+    return msgspec.structs.replace(widened, tokens=rng.random() < 0.5)
 
 
 def _on_router(rng: Random, routers: list[str]) -> Action:

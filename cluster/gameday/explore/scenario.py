@@ -117,6 +117,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     ops: dict[str, float] = msgspec.field(default_factory=lambda: dict(OPS))
     transactions: str = ""
     """The transaction workload (``bank``, ``list-append``), or empty for none. If set, each client is a router."""
+    tokens: bool = False
+    """Write transactions have a client token, as those of SDKs do."""
     pairs: float = 0.0
     """The share of arrivals that are two conditional puts of the table's plain items in one transaction."""
     indexed: bool = False

@@ -288,7 +288,12 @@ def _backups(scenario: Scenario, rng: Random) -> Scenario:
     admins = [name for name, role, _, _ in scenario.nodes() if role == "autoadmin"]
     more = [action for _ in range(rng.randint(1, 3)) for action in backups.draw(rng, scenario.safety_s, admins)]
     method = sorted([*scenario.method, *more], key=lambda action: action.at)
-    return msgspec.structs.replace(scenario, backups=True, method=method)
+    knobs = dict(scenario.knobs)
+    if scenario.indexed:
+        # Restored indexes make dozens of groups. Comparing each every few seconds ends more segments than the archive
+        # can take over slow links.
+        knobs.pop("verify_factor", None)
+    return msgspec.structs.replace(scenario, backups=True, method=method, knobs=knobs)
 
 
 def _balancing(scenario: Scenario, rng: Random) -> Scenario:

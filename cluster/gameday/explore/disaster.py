@@ -11,7 +11,7 @@ from random import Random
 from typing import Final
 
 from blackstart.errors import InputError
-from cluster.core.archive import LOG, generation_of, object_name
+from cluster.core.archive import LOG, first_of, generation_of, object_name
 from cluster.core.backups.retention import is_of_a_chain
 from cluster.core.side import is_side
 from cluster.gameday import recovery
@@ -85,7 +85,7 @@ def _disaster(cluster: ExploredCluster, rng: Random, *, damage: str = "", late_h
         return "" if CATALOGS in damaged else str(error)  # the command refuses, too
     gaps = []
     if refusal := _refusal(seen, REFUSE):
-        if not damage:
+        if not (damage or _has_unfinished_upload(cluster)):
             return f"the recovery from an undamaged archive is refused: {refusal}"
         if _refusal(seen, STOP):
             return f"the recovery is refused although its gaps are accepted: {refusal}"
@@ -104,13 +104,28 @@ def _disaster(cluster: ExploredCluster, rng: Random, *, damage: str = "", late_h
     return "" if gaps else _diverged(cluster)
 
 
-def _any_object(cluster: ExploredCluster) -> str:
-    """Draw an archived object. A chain's ends, and the newest catalog, are few among all, so they are preferred."""
-    rng = Random(f"{cluster.scenario.seed}/explore/archive-damage")
+def _chains(cluster: ExploredCluster) -> dict[str, list[str]]:
+    """The names of the archived objects in their order, by folder."""
     chains: dict[str, list[str]] = {}
     for name in sorted(cluster.sim.run(recovering.ArchiveDisk(cluster).list(cluster.configs[0].cluster))):
         if is_of_a_chain(name):
             chains.setdefault(name.rpartition("/")[0], []).append(name)
+    return chains
+
+
+def _has_unfinished_upload(cluster: ExploredCluster) -> bool:
+    """Whether the disaster came between a chain's last segment and its manifest. The background scrub ends segments of
+    idle groups, too, and the command cannot tell that from a lost manifest."""
+    for names in _chains(cluster).values():
+        last = [name for name in names if first_of(name) == first_of(names[-1])]
+        if not any(name.endswith(".manifest") for name in last):
+            return True
+    return False
+
+
+def _any_object(cluster: ExploredCluster) -> str:
+    """Draw an archived object. A chain's ends, and the newest catalog, are few among all, so they are preferred."""
+    rng, chains = Random(f"{cluster.scenario.seed}/explore/archive-damage"), _chains(cluster)
     newest = [path for path in chains if generation_of(path.rpartition("/")[2]) == recovering.generation_of(cluster)]
     catalog = [path for path in newest if CATALOGS in path]
     names = chains[rng.choice(rng.choice([catalog, newest, newest, list(chains)]))]

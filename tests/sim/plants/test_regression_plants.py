@@ -1,4 +1,4 @@
-"""Each real bug that was put back as a seeded bug fails the regression tests that came with its fix."""
+"""Each real bug that was put back as a seeded bug fails the tests that came with its fix, and its scenario."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from importlib import import_module
 
 import pytest
 
+from cluster.gameday.explore.language.file import from_yaml
+from cluster.gameday.explore.plants import planted
+from cluster.gameday.explore.play import play
 from cluster.gameday.plants import DIRECTORY
 from cluster.node.process import Node
 from tests.helpers.plants import plant
@@ -40,3 +43,12 @@ def test_the_regression_test_fails_with_the_bug(name, test, how, monkeypatch):
     with pytest.raises((Exception, pytest.fail.Exception)) as failure:
         run(**how.get("arguments", {}), **fixtures)
     assert failure.typename == how.get("raises", "AssertionError"), "a seeded bug that merely crashes proves nothing"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", sorted((DIRECTORY / "regressions/scenarios").iterdir()), ids=lambda path: path.stem)
+def test_a_saved_scenario_shows_the_bug_and_passes_without_it(path):
+    """If a change of timing makes it miss, ``python -m benchmarks.explorer`` saves another, for ``--shrink``."""
+    scenario = from_yaml(path.read_text(), path.name)
+    assert play(scenario, planted(path.stem)).finding.prop == scenario.fails
+    assert play(scenario).finding is None

@@ -91,8 +91,10 @@ def of_disposable_volume(name: str, path: str) -> Gap:
     return Gap(f"volume:{name}:{path}", why, excuse=Excuse.DISPOSABLE_FILES.of(why))
 
 
-def of_unwritten_volume(name: str, path: str, *, is_optional: bool) -> Gap:
+def of_unwritten_volume(name: str, path: str, *, is_optional: bool, is_anonymous: bool) -> Gap:
     why = f"{name} writes no data to {path} under this load; give a --journey that makes it"
+    if is_anonymous:
+        why += ". The volume has no name, so 'down' and 'up' would lose that data"
     return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=is_optional)
 
 

@@ -46,24 +46,31 @@ class Player:
         self.values = values
         self._options = options
         self._is_used = is_used
+        self._interruption: Interrupted | None = None
 
     def prepare(self, playbook: str, seed: int | None) -> Prepared:
         """Plan the next play. It holds only until the one after it is planned."""
+        if self._interruption is not None:
+            raise self._interruption
         if self._is_used:
             self.environment.start_afresh()
             self._is_used = False
         return self.environment.prepare(playbook, seed, self.values)
 
     def play(self, prepared: Prepared) -> Play:
-        """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it."""
+        """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it. If the play was over by
+        then and has shown a violation, that is returned, and the next play raises."""
         self._is_used = True
         stop = StopRequest()
         with signals(stop, at_once=True):
             game = self.environment.game_day(prepared, self._options, stop, _ignore, _ignore)
             verdict = game.play()
+        play = Play(prepared, game.run, verdict)
         if stop.ended == "interrupted" or stop.hurry.is_set():
-            raise Interrupted(stop.reason)
-        return Play(prepared, game.run, verdict)
+            self._interruption = Interrupted(stop.reason)
+            if verdict.ended != "completed" or not play.violations:
+                raise self._interruption
+        return play
 
     def refuse_to_follow(self, play: Play) -> None:
         """Raise :class:`Deviation` if further faults would strike a system that is in trouble, or still has one."""

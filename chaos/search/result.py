@@ -85,6 +85,8 @@ class Violation(msgspec.Struct, kw_only=True):
     """The id of the refuted claim, such as ``durability``."""
     seed: int
     why: str
+    first_why: str = ""
+    """What the random schedule has shown. ``why`` follows the shrinking."""
     first_run: str = ""
     first_faults: int = 0
     playbook: str = ""
@@ -130,7 +132,7 @@ class Result(msgspec.Struct, kw_only=True):
     def _claims(self, survives: Sequence[str]) -> Iterator[Claim]:
         coverage = self.coverage
         if self.violation is not None:
-            yield Claim(self.violation.kind, "refuted", self.violation.why, evidence=1)
+            yield Claim(self.violation.kind, "refuted", self.violation.first_why or self.violation.why, evidence=1)
             return
         if self.inconclusive:
             why = f"{counted(len(self.inconclusive), 'play')} proved nothing: {self.inconclusive[0].why}"

@@ -92,6 +92,7 @@ class Search:
             kind=kind,
             seed=play.prepared.seed,
             why=_why(verdict, kind),
+            first_why=_why(verdict, kind),
             first_run=str(play.run.path),
             first_faults=len(schedule),
             playbook=str(self._directory / SMALLEST),

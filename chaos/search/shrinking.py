@@ -104,7 +104,8 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
 
 def substitutes_in(prepared: Prepared, space: FaultSpace) -> list[Strike]:
     """One fault of each survivable kind that a schedule lacks, at its likeliest target. Several faults may have done by
-    luck, and for a moment, what one of another kind does every time."""
+    luck, and for a moment, what one of another kind does every time. The same holds for power cuts in turn, and one of
+    as many nodes as may have it."""
     nodes, playbook = prepared.plan.nodes, prepared.playbook
     drawer = Drawer(nodes, nodes, playbook.safety.budget, space, Random(prepared.seed))
     used = {strike.action.action for strike in schedule_of(playbook)}
@@ -112,7 +113,11 @@ def substitutes_in(prepared: Prepared, space: FaultSpace) -> list[Strike]:
     for kind in space.survives:
         if kind.action not in used and not kind.fault.permanent:
             aim = max(drawer.aims(kind), key=lambda aim: aim.weight)
-            strikes.append(Strike(Drawn(kind, aim, 0.0, SUBSTITUTE_S).as_action(1), aim.spec))
+        elif kind.action == "power-off" and len(nodes) > 1:
+            aim = max(drawer.aims(kind), key=lambda aim: len(aim.example))
+        else:
+            continue
+        strikes.append(Strike(Drawn(kind, aim, 0.0, SUBSTITUTE_S).as_action(1), aim.spec))
     return strikes
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,6 +21,7 @@ from chaos.search.player import Play, Player
 from chaos.search.record import Record, read_record
 from chaos.search.schedules import Playbooks, schedule_of
 from chaos.search.search import Search
+from chaos.search.shrinking import substitutes_in
 from chaos.systems.external.exploring import Exploring
 from chaos.systems.external.file import OwnLoad
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
@@ -57,7 +59,7 @@ class Pretender(Player):
         if word == "failed":
             finding = {"what": "lost", "invoked_s": outcome.action.at + 0.5}
             checks = [CheckResult(name="durability", result="failed", findings=[finding])]
-            claims = [Claim("durability", "refuted", "a write was lost", 1)]
+            claims = [Claim("durability", "refuted", f"a write was lost through {len(schedule)} faults", 1)]
         evidence = {"faults": faults, "checks": checks, "claims": claims, "load": LoadSummary(operations=10)}
         ended = "aborted" if word == "aborted" else "completed"
         verdict = Verdict(verdict=word, playbook="x", why=[word], ended=ended, **evidence)
@@ -97,6 +99,7 @@ def test_a_violation_is_shrunk_to_its_cause_in_a_few_plays(tmp_path, seed):
     assert (record.verdict, record.violation.failed, record.violation.played) == ("failed", 10, 10)
     assert len(player.schedules) - record.drawn - 10 <= 6
     assert Path(record.violation.run).is_dir()
+    assert f"through {record.violation.first_faults} faults" in record.why
 
 
 def test_two_faults_that_are_both_needed_stay(tmp_path):
@@ -117,6 +120,33 @@ def test_one_fault_of_another_kind_takes_the_place_of_several(tmp_path):
     record, _ = search(tmp_path, judge)
     assert record.violation.first_faults > 1
     assert [strike.action.action for strike in saved(record)] == ["partition"]
+
+
+def test_a_power_cut_of_all_nodes_is_tried_in_place_of_several(tmp_path):
+    exploring = Exploring(survives=["power-off"])
+    (tmp_path / "random.yaml").write_text(Playbooks(exploring, OwnLoad(client="etcd"), is_private=True).random())
+    space = SPACE._replace(survives=exploring.survives)
+    playbook = unroll(load(str(tmp_path / "random.yaml"))[0], NODES, 1, space)
+    prepared = SimpleNamespace(plan=SimpleNamespace(nodes=NODES), playbook=playbook, seed=1)
+    assert [strike.in_words() for strike in substitutes_in(prepared, space)] == ["power-off of m1, m2, m3 for 6 s"]
+
+
+@pytest.mark.parametrize("ended", ["completed", "interrupted"])
+def test_a_violation_is_kept_if_its_play_was_over_at_ctrl_c(ended):
+    verdict = Verdict(
+        verdict="failed", playbook="x", why=[], ended=ended, claims=[Claim("durability", "refuted", "", 1)]
+    )
+
+    def game_day(prepared, options, stop, *_):
+        stop.hurry.set()
+        return SimpleNamespace(play=lambda: verdict, run=None)
+
+    player, plays = Player(SimpleNamespace(game_day=game_day), None), []
+    with suppress(Interrupted):
+        plays.append(player.play(None))
+    assert len(plays) == (ended == "completed")
+    with pytest.raises(Interrupted):
+        player.prepare("x", 1)
 
 
 def test_a_schedule_that_failed_by_luck_gives_way_to_a_larger_one(tmp_path):

@@ -79,7 +79,7 @@ def heed(config: CanaryConfig, stopping: threading.Event) -> None:
 
 def tune_allocator() -> None:
     """Start this process again with :data:`LEVEL_HEAP`, since glibc reads its settings only at the start."""
-    if sys.platform != "linux" or os.environ.pop(TUNED, None):
+    if sys.platform != "linux" or os.environ.pop(TUNED, ""):
         return
     # The user's own come last, and so take precedence.
     tunables = f"{LEVEL_HEAP}:{os.environ.get('GLIBC_TUNABLES', '')}".rstrip(":")

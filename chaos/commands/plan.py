@@ -10,7 +10,8 @@ import typer
 
 from blackstart.errors import Deviation
 from chaos.commands import remote
-from chaos.commands.compose.flags import Allowed, ComposeOption, PrivateCopy, Profiles, Skipped
+from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
+from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.show import show_plan
 from chaos.commands.terminal import console

@@ -15,7 +15,8 @@ from rich.markup import escape
 
 from blackstart.errors import ExitCode, InputError
 from chaos.commands import remote
-from chaos.commands.compose.flags import Allowed, ComposeOption, PrivateCopy, Profiles, Skipped
+from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
+from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
 from chaos.commands.live import Display
 from chaos.commands.operating.accept import AcceptOption

@@ -23,7 +23,8 @@ from cluster.node.router.node import Router
 from cluster.node.storage import transaction_participant
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
 from cluster.sim.deploy import deploy
-from cluster.sim.invariants import ATOMIC, Invariants, Violation
+from cluster.sim.invariants import Invariants, Violation
+from cluster.sim.properties import ATOMIC
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 

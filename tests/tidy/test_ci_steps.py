@@ -111,6 +111,7 @@ ENTRANCES = {
     "chaos.commands.isolation",
     "chaos.commands.journey",
     "chaos.commands.operating.environment",
+    "chaos.commands.plan",
     "chaos.commands.run",
     "chaos.commands.schema",
     "chaos.search.schedules",

@@ -17,7 +17,7 @@ from cluster.gameday.explore.generator import generate
 from cluster.gameday.explore.play import PROPERTIES
 from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.plants import Planted, load_plant
-from cluster.sim.invariants import PROPERTIES as INVARIANTS
+from cluster.sim.properties import PROPERTIES as INVARIANTS
 
 LOOKED_AT: Final = frozenset({*PROPERTIES, *INVARIANTS, "replicas_agree"})
 """The properties that exploration checks. Seeded bugs caught by other checks (canaries, served bit rot) need game

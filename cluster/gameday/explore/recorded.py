@@ -27,7 +27,7 @@ from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.plants import Planted
 from cluster.gameday.simulated.clock import START_BOOT_S
 from cluster.gameday.simulated.system import SHARED
-from cluster.sim.invariants import PROPERTIES as INVARIANTS
+from cluster.sim.properties import PROPERTIES as INVARIANTS
 from reports.conclude import publish
 from reports.judge import gather, judge
 from reports.rundir import CheckResult, HistoryWriter, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir, Verdict

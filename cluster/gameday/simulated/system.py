@@ -44,8 +44,9 @@ from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.sim.client import SimClient
 from cluster.sim.deploy import deploy, grow
-from cluster.sim.invariants import PROPERTIES, Invariants
+from cluster.sim.invariants import Invariants
 from cluster.sim.objects import ROLE
+from cluster.sim.properties import PROPERTIES
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from loadgen.profiles import profile_named

@@ -161,7 +161,9 @@ class RetainedLog:
             return last
         # A log replica that stands in for a voter begins with what is in memory, and should get what that one lacks.
         acked = min(group.acked(member.replica) for member in group.config.voting())
-        return last if acked >= last else max(acked, self._before_newest(limit * CACHES_FOR_A_VOTER))
+        if acked >= last:
+            return last
+        return max(acked, self._before_newest(limit * CACHES_FOR_A_VOTER))
 
     def _before_newest(self, room: float) -> int:
         """The slot before the newest entries that fit in so many bytes."""
@@ -181,7 +183,9 @@ class RetainedLog:
         self.cached_bytes -= weight(group.decided(group.first_slot, upto))
         first = max(group.first_slot, gone + 1)
         if first <= upto:
-            if first > group.first_slot or self.first_slot == first:
+            skips_some = first > group.first_slot
+            has_none_on_disk = self.first_slot == first
+            if skips_some or has_none_on_disk:  # so the log on disk will begin here
                 self._before = first - 1, group.snapshot_point(first - 1)[2]
             self._history.keep(self._name, first, upto, weight(group.decided(first, upto)))
         group.trim(upto)

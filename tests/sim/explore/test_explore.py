@@ -27,7 +27,7 @@ from cluster.gameday.explore.play import PROPERTIES, _judge, play
 from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
 from cluster.gameday.explore.shrink import shrink
 from cluster.node.replicas.host import ReplicaHost
-from cluster.sim import invariants
+from cluster.sim import properties
 from cluster.sim.simulation import Simulation
 from tests.helpers.plants import SEED_TABLE, seeds_for
 from tests.helpers.programs import slow_except
@@ -54,7 +54,7 @@ def test_a_planted_bug_is_found(name: str) -> None:
     outcomes = (workers.explore_one(seed, name) for seed in seeds_for(name, EARLY))
     found = next((outcome.finding for outcome in outcomes if outcome.finding is not None), None)
     assert found is not None
-    assert found.prop in {*PROPERTIES, *invariants.PROPERTIES}
+    assert found.prop in {*PROPERTIES, *properties.PROPERTIES}
 
 
 def test_nothing_of_a_simulation_that_was_played_stays_in_memory() -> None:
@@ -87,7 +87,7 @@ def test_what_is_meant_for_nodes_that_a_smaller_cluster_lacks_is_skipped() -> No
 
 
 def test_the_catalogue_names_properties_that_exist() -> None:
-    known = {*PROPERTIES, *invariants.PROPERTIES, "replicas_agree"}
+    known = {*PROPERTIES, *properties.PROPERTIES, "replicas_agree"}
     assert len(catalogue()) >= 10
     assert {plant.caught_by for plant in catalogue()} <= known
     own = json.loads((plants.DIRECTORY / plants.EXPLORED / plants.CATALOGUE).read_text())["plants"]
@@ -100,7 +100,7 @@ def test_the_seed_table_has_every_plant_and_no_other() -> None:
     assert [row[0] for row in rows] == [plant.name for plant in catalogue()]
     for name, seeds, prop in rows:
         assert 1 <= int(seeds) <= 2000, name
-        assert prop in {*PROPERTIES, *invariants.PROPERTIES}, name
+        assert prop in {*PROPERTIES, *properties.PROPERTIES}, name
 
 
 def test_an_unknown_plant_is_refused_with_a_suggestion() -> None:
@@ -115,7 +115,7 @@ def test_shrinking_leaves_little_that_fails_the_same_way_and_can_be_drawn() -> N
     before = next(scenario for scenario in failing if play(scenario, plant).finding is not None)
     found = shrink(before, plant, lambda text: None, tries_max=30)
     assert found is not None
-    assert found.finding.prop == invariants.DURABLE
+    assert found.finding.prop == properties.DURABLE
     assert len(found.scenario.method) < len(before.method)
     again = from_yaml(to_yaml(found.scenario), "x.yaml")
     assert play(again, plant).finding == found.finding
@@ -142,7 +142,7 @@ def test_the_picture_of_a_broken_control_plane_shows_the_nodes_that_it_is_on() -
     plant = planted("no-joint")
     finding = play(scenario, plant).finding
     assert finding is not None
-    assert finding.prop == invariants.OVERLAP
+    assert finding.prop == properties.OVERLAP
     words = "".join(ElementTree.fromstring(draw(scenario, plant)).itertext())
     assert "autoadmin-a" in words
     assert "accepted" in words

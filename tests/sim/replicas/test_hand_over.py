@@ -16,7 +16,7 @@ from cluster.node.replicas.hand_over import SETTLED_WITHIN_S
 from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import RpcError
 from cluster.sim.disk import DiskProfile
-from cluster.sim.invariants import SUCCESSION
+from cluster.sim.properties import SUCCESSION
 from tests.helpers.database import SimDatabase
 from tests.helpers.pauses import Writers
 

@@ -14,8 +14,8 @@ from cluster.gameday.explore.plants import planted, scenario_of
 from cluster.gameday.explore.play import play
 from cluster.gameday.explore.scenario import LEADER, Action, Scenario
 from cluster.gameday.plants import Planted
-from cluster.sim import invariants
-from cluster.sim.invariants import PROPERTIES
+from cluster.sim import properties
+from cluster.sim.properties import PROPERTIES
 from tests.helpers.plants import seeds_for
 
 STORAGE = ["storage-a1", "storage-b1", "storage-c1"]
@@ -46,20 +46,20 @@ def broken(
 
 
 CAUGHT = [
-    (invariants.SPEECH, "ack-before-fsync", small()),
-    (invariants.DURABLE, "ack-before-quorum", small()),
-    (invariants.STATES, "apply-on-two", small()),
-    (invariants.AMNESIA, "skip-log", small(BLINK)),
-    (invariants.OVERLAP, "no-joint", small(Action("power-off", 1.0, 0.2, ["storage-c1"], {"wipe": True}))),
+    (properties.SPEECH, "ack-before-fsync", small()),
+    (properties.DURABLE, "ack-before-quorum", small()),
+    (properties.STATES, "apply-on-two", small()),
+    (properties.AMNESIA, "skip-log", small(BLINK)),
+    (properties.OVERLAP, "no-joint", small(Action("power-off", 1.0, 0.2, ["storage-c1"], {"wipe": True}))),
     (
-        invariants.LEASE,
+        properties.LEASE,
         "answers-at-once",
         small(Action("power-off", 2.0, 0.1, [LEADER], {"others-cut-for": 4.0}), lease_s=4.0),
     ),
-    (invariants.LEASE, "stale-support", small(UNHEARD)),
-    (invariants.LOG_ONLY, "log-replica-leads", small(DARK, THEN_THE_LEADER, storage=6)),
-    (invariants.ASKED, "ask-nobody", small(THEN_THE_LEADER)),
-    (invariants.RELIEF, "retire-early", small(DARK, THEN_THE_LEADER, storage=6)),
+    (properties.LEASE, "stale-support", small(UNHEARD)),
+    (properties.LOG_ONLY, "log-replica-leads", small(DARK, THEN_THE_LEADER, storage=6)),
+    (properties.ASKED, "ask-nobody", small(THEN_THE_LEADER)),
+    (properties.RELIEF, "retire-early", small(DARK, THEN_THE_LEADER, storage=6)),
 ]
 
 
@@ -77,7 +77,7 @@ def test_without_the_bug_no_property_is_broken(scenario: Scenario) -> None:
 def test_counting_an_old_ballot_breaks_durability() -> None:
     """Needs a schedule as rare as the paper's figure: one of the explorer's first seeds has it."""
     unlucky = (scenario_of(seed, "count-old-ballots") for seed in seeds_for("count-old-ballots", 40))
-    scenario = next(s for s in unlucky if invariants.DURABLE in broken(s, planted("count-old-ballots")))
+    scenario = next(s for s in unlucky if properties.DURABLE in broken(s, planted("count-old-ballots")))
     assert broken(scenario, None) == set()
 
 
@@ -86,7 +86,7 @@ def test_one_value_per_slot_and_nothing_lost(monkeypatch: pytest.MonkeyPatch) ->
     scenario = small(CUT, lease_s=0.9, renewal_s=0.2)
     assert broken(scenario, None) == set()
     monkeypatch.setattr(Quorum, "decided", lambda self, acked: max(acked.values(), default=0))
-    assert {invariants.ONE_VALUE, invariants.NOTHING_LOST} <= broken(scenario, None)
+    assert {properties.ONE_VALUE, properties.NOTHING_LOST} <= broken(scenario, None)
 
 
 def test_one_leader_per_ballot() -> None:
@@ -99,18 +99,18 @@ def test_one_leader_per_ballot() -> None:
         def forgetful(replica: Any) -> None:
             for group in cluster.watch._groups.values():
                 for truth in group.truths.values():
-                    truth.said_promised, truth.said_end = invariants.NO_BALLOT, (invariants.NO_BALLOT, 0)
+                    truth.said_promised, truth.said_end = properties.NO_BALLOT, (properties.NO_BALLOT, 0)
             adopt(replica)
 
         cluster.watch._adopt = forgetful  # type: ignore[method-assign]
 
-    assert invariants.ONE_LEADER in broken(small(BLINK), planted("forget-promises"), hide_amnesia)
+    assert properties.ONE_LEADER in broken(small(BLINK), planted("forget-promises"), hide_amnesia)
 
 
 def test_every_property_has_a_test_here() -> None:
-    tested = {prop for prop, _, _ in CAUGHT} | {invariants.ONE_VALUE, invariants.NOTHING_LOST, invariants.ONE_LEADER}
-    elsewhere = {invariants.ATOMIC, invariants.SUCCESSION}  # test_transactions, test_hand_over
-    elsewhere.add(invariants.ONE_GROUP)  # test_split_plants
+    tested = {prop for prop, _, _ in CAUGHT} | {properties.ONE_VALUE, properties.NOTHING_LOST, properties.ONE_LEADER}
+    elsewhere = {properties.ATOMIC, properties.SUCCESSION}  # test_transactions, test_hand_over
+    elsewhere.add(properties.ONE_GROUP)  # test_split_plants
     assert tested | elsewhere == set(PROPERTIES)
 
 

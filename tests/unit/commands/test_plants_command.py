@@ -10,7 +10,7 @@ from chaos.cli import run
 from cluster.gameday.explore.plain_words import PLAIN_WORDS
 from cluster.gameday.explore.play import PROPERTIES
 from cluster.gameday.explore.workers import CRASHED
-from cluster.sim.invariants import PROPERTIES as INVARIANTS
+from cluster.sim.properties import PROPERTIES as INVARIANTS
 
 
 def test_plants_lists_those_that_only_exploring_finds(capsys: pytest.CaptureFixture[str]) -> None:

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from cluster.core.paxos.ballot import NO_BALLOT
 from cluster.core.paxos.quorum import Quorum
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.generator import generate
@@ -99,7 +100,7 @@ def test_one_leader_per_ballot() -> None:
         def forgetful(replica: Any) -> None:
             for group in cluster.watch._groups.values():
                 for truth in group.truths.values():
-                    truth.said_promised, truth.said_end = properties.NO_BALLOT, (properties.NO_BALLOT, 0)
+                    truth.said_promised, truth.said_end = NO_BALLOT, (NO_BALLOT, 0)
             adopt(replica)
 
         cluster.watch._adopt = forgetful  # type: ignore[method-assign]

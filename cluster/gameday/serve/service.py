@@ -61,6 +61,8 @@ SEED_BITS: Final = 32
 DROPS_PER_COLLECTION: Final = 192
 """A removed replica leaves tens of kilobytes of cyclic garbage, and automatic collections are rare here
 (:mod:`cluster.sim.collector`)."""
+COLLECT_EVERY_S: Final = 120.0
+"""Every closed connection leaves cyclic garbage, too."""
 COLLECT_AFTER_S: Final = 3.0
 """Until a second collection, for the replicas that reports and the archiver still held at the first."""
 LIMITS: Final = Limits(
@@ -220,6 +222,7 @@ class Service:
         self, respond: Callable[[Service, WaitingRequest], tuple[int, Any]], ended: Callable[[], bool] = lambda: False
     ) -> None:
         """Serve until stopped or until ``ended()`` is true. ``respond`` handles the admin API."""
+        self.sim.loop.call_later(COLLECT_EVERY_S, self._collect, context=self.sim.loop.harness)
         with rare_collections():
             while not (self.ended or ended()):
                 faults = self._faults
@@ -231,6 +234,10 @@ class Service:
                     faults.heal_overdue()
                 self._keep_events()
             self._let_run(0.0)  # send the last response
+
+    def _collect(self) -> None:
+        release_memory()
+        self.sim.loop.call_later(COLLECT_EVERY_S, self._collect, context=self.sim.loop.harness)
 
     def _let_run(self, seconds: float, until: Callable[[], bool] | None = None) -> None:
         """Run the simulation for ``seconds``, or until ``until()`` holds (default: a control request arrives)."""

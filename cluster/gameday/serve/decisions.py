@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import tempfile
-from collections import deque
-from contextlib import ExitStack
-from typing import IO, Final, NamedTuple
+from contextlib import suppress
+from itertools import pairwise
+from typing import Final, NamedTuple
 
 import msgspec
+
+from cluster.store.content import Spilled
 
 IN_MEMORY_MIN: Final = 500
 """Most tests make fewer decisions, and never need a file."""
@@ -49,31 +50,30 @@ class Decisions:
     """An account's decisions in their order. The recent ones may still be changed."""
 
     def __init__(self) -> None:
-        self._recent: deque[WitnessedDecision] = deque()
-        self._closing = ExitStack()
-        self._file: IO[bytes] | None = None
-        self._sizes: list[int] = []
+        self._recent: list[WitnessedDecision] = []
+        self._file: Spilled | None = None
+        self._ends = [0]
         """Of the batches in the file."""
 
     def append(self, decision: WitnessedDecision) -> None:
         self._recent.append(decision)
-        has_batch = len(self._recent) >= 2 * IN_MEMORY_MIN
-        if has_batch and self._recent[IN_MEMORY_MIN].began_s < decision.began_s - SETTLED_S:
-            self._write([self._recent.popleft() for _ in range(IN_MEMORY_MIN)])
+        if len(self._recent) < 2 * IN_MEMORY_MIN:
+            return
+        if self._recent[IN_MEMORY_MIN].began_s < decision.began_s - SETTLED_S:
+            with suppress(OSError):  # the machine's disk is full: they stay in memory
+                self._move_to_file()
 
-    def _write(self, batch: list[WitnessedDecision]) -> None:
+    def _move_to_file(self) -> None:
+        batch = msgspec.msgpack.encode(self._recent[:IN_MEMORY_MIN])
         if self._file is None:
-            self._file = self._closing.enter_context(tempfile.TemporaryFile())  # noqa: SIM115  # until clear()
-        self._sizes.append(self._file.write(msgspec.msgpack.encode(batch)))
+            self._file = Spilled(b"")
+        self._file.write(self._ends[-1], batch)
+        self._ends.append(self._ends[-1] + len(batch))
+        del self._recent[:IN_MEMORY_MIN]
 
     def read(self) -> list[WitnessedDecision]:
         older: list[WitnessedDecision] = []
         if self._file is not None:
-            self._file.seek(0)
-            for size in self._sizes:
-                older += _decode(self._file.read(size))
-        return [*older, *self._recent]
-
-    def clear(self) -> None:
-        self._closing.close()
-        self._recent, self._file, self._sizes = deque(), None, []
+            for start, end in pairwise(self._ends):
+                older += _decode(self._file.read(start, end - start))
+        return older + self._recent

@@ -117,7 +117,6 @@ class Witness:
         gone = self._accounts.pop(account_of(access_key), None)
         if gone is not None:
             self._size -= gone.size
-            gone.decisions.clear()
 
     def _account(self, account: str) -> WitnessedAccount:
         return self._accounts.get(account) or self._accounts.setdefault(account, WitnessedAccount())
@@ -166,7 +165,7 @@ class Witness:
         if self._size > BYTES_MAX:
             largest = max(self._accounts.values(), key=lambda each: each.size)
             self._size -= largest.size
-            largest.decisions.clear()
+            largest.decisions = Decisions()
             largest.transactions, largest.size, largest.too_large = {}, 0, True
 
     def _key_names(self, table: str) -> tuple[str, ...]:

@@ -1,6 +1,9 @@
 """The history for ``check()`` moves to a file, and is read back whole."""
 
+from unittest.mock import Mock
+
 from cluster.gameday.serve.decisions import IN_MEMORY_MIN, Decisions, Origin, WitnessedDecision
+from cluster.store.content import Spilled
 
 
 def decision(number, at_s):
@@ -15,8 +18,14 @@ def test_old_decisions_leave_memory_and_come_back_in_order():
             assert decisions.read() == made[:number]
     assert decisions.read() == made
     assert len(decisions._recent) < 2 * IN_MEMORY_MIN
-    decisions.clear()
-    assert decisions.read() == []
+
+
+def test_decisions_stay_in_memory_if_the_disk_is_full(monkeypatch):
+    monkeypatch.setattr(Spilled, "write", Mock(side_effect=OSError("no space")))
+    decisions, made = Decisions(), [decision(number, number) for number in range(2 * IN_MEMORY_MIN + 5)]
+    for one in made:
+        decisions.append(one)
+    assert decisions.read() == made
 
 
 def test_a_decision_that_may_still_get_its_outcome_stays_in_memory():

@@ -105,7 +105,8 @@ class VolumeSurvey:
         mounts = [mount for mount in self._sandbox.project.services[name]["volumes"] if mount["target"] == path]
         if self._layout.store_of(name) is None and _awaits_data(path, *mounts[:1]):
             self._claim(name, path)
-            is_optional, is_anonymous = self._may_be_left_out(path), not any(mount["source"] for mount in mounts)
+            is_optional = self._may_be_left_out(path)
+            is_anonymous = not any(mount["source"] for mount in mounts)
             self.gaps.append(gaps.of_unwritten_volume(name, path, is_optional=is_optional, is_anonymous=is_anonymous))
         elif is_written:
             self.gaps.append(gaps.of_disposable_volume(name, path))

@@ -7,8 +7,9 @@ first and named a gap that covers it.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from blackstart.errors import InputError
 from cluster.core.archive import LOG, first_of, generation_of, object_name
@@ -85,11 +86,11 @@ def _disaster(cluster: ExploredCluster, rng: Random, *, damage: str = "", late_h
         return "" if CATALOGS in damaged else str(error)  # the command refuses, too
     gaps = []
     if refusal := _refusal(seen, REFUSE):
-        if not (damage or _has_unfinished_upload(cluster)):
+        gaps = recovery.lost_writes(seen.found, seen.standing, past_gaps=False)
+        if not (damage or _are_unfinished_uploads(cluster, gaps)):
             return f"the recovery from an undamaged archive is refused: {refusal}"
         if _refusal(seen, STOP):
             return f"the recovery is refused although its gaps are accepted: {refusal}"
-        gaps = recovery.lost_writes(seen.found, seen.standing, past_gaps=False)
     older_catalog = any(not gap["table"] for gap in gaps)
     if older_catalog and all(one.table != TABLE for one in seen.found.found):
         return ""  # it ends before the table was made
@@ -113,14 +114,17 @@ def _chains(cluster: ExploredCluster) -> dict[str, list[str]]:
     return chains
 
 
-def _has_unfinished_upload(cluster: ExploredCluster) -> bool:
-    """Whether the disaster came between a chain's last segment and its manifest. The background scrub ends segments of
-    idle groups, too, and the command cannot tell that from a lost manifest."""
-    for names in _chains(cluster).values():
+def _are_unfinished_uploads(cluster: ExploredCluster, gaps: Sequence[Mapping[str, Any]]) -> bool:
+    """Whether each gap is a chain's last segment, whose manifest the disaster has kept from following. The background
+    scrub ends segments of idle groups, too, and the command cannot tell that from a lost manifest."""
+    cut_short = set()
+    for folder, names in _chains(cluster).items():
         last = [name for name in names if first_of(name) == first_of(names[-1])]
         if not any(name.endswith(".manifest") for name in last):
-            return True
-    return False
+            cut_short.add(folder.rpartition("/")[2])
+    groups = [gap["group"] for gap in gaps]
+    is_one_for_each = len(groups) == len(set(groups))
+    return bool(groups) and is_one_for_each and cut_short.issuperset(groups)
 
 
 def _any_object(cluster: ExploredCluster) -> str:

@@ -68,7 +68,9 @@ def test_each_cause_is_one_finding_and_the_worst_comes_first(sweep, url):
     assert listed[2:4] == ["   in local.py::test_charge[1]", "   in local.py::test_charge[2]"]
     assert listed[4].startswith("2. Exception: DeleteItem at shop.py:")
     assert "Findings: 2." in said
-    assert said.count("did its work twice") == 1
+    # Where the variable CI is set, pytest's short summary repeats each message in full.
+    report = said.partition("short test summary info")[0]
+    assert report.count("did its work twice") == 1
     assert 'orders {"pk": {"S": "b"}}: deleted\n' in said
     assert '{"S": "a"}' not in said
 

@@ -21,8 +21,8 @@ from chaos.machines.claims import Use
 from cluster.gameday.checks import archive_agrees, replicas_agree
 from cluster.gameday.commands.ownership import attach_to_change
 from cluster.gameday.evidence.compare_regions import RegionScrub
+from cluster.gameday.evidence.scrub import FULL_SPEED, GIVING_WAY, scrub_reader_of
 from cluster.gameday.evidence.scrub import scrub as run_scrub
-from cluster.gameday.evidence.scrub import scrub_reader_of
 from cluster.gameday.watch import WATCHED
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
@@ -42,6 +42,7 @@ def scrub(
     cluster: ClusterOption = None,
     heal: Annotated[bool, typer.Option(help="Rebuild replicas that differ from those that agree.")] = True,
     disks: Annotated[bool, typer.Option(help="Also read every disk, bypassing caches.")] = True,
+    fast: Annotated[bool, typer.Option("--fast", help="Work at full speed, although that slows clients.")] = False,
     force: ForceOption = False,
     as_json: AsJson = False,
 ) -> None:
@@ -53,6 +54,7 @@ def scrub(
     told: list[dict[str, Any]] = []
     roles = {node.name: node.role for node in it.nodes.values() if node.role in WATCHED}
     reader = scrub_reader_of(it)
+    pace = FULL_SPEED if fast else GIVING_WAY
     with (
         Use(it.state_dir, "scrub") as use,
         Control(it.peers, it.key, it.id) as control,
@@ -68,7 +70,17 @@ def scrub(
                 raise PlatformError(gone)
 
         done = run_scrub(
-            it, control, EMPTY, roles, check, reader=reader, heal=heal, disks=disks, tell=tell, progress=line.update
+            it,
+            control,
+            EMPTY,
+            roles,
+            check,
+            reader=reader,
+            heal=heal,
+            disks=disks,
+            pace=pace,
+            tell=tell,
+            progress=line.update,
         )
         compared = []
         if it.topology.regions:

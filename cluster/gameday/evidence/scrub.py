@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from chaos.engine.view import View
 from cluster.core import archive
@@ -29,9 +29,10 @@ from cluster.gameday.watch import NodeCalls, placement
 from cluster.node.archive.reader import read_manifests
 from cluster.node.archive.reference import Reference
 from cluster.node.calls import ARCHIVE_MEND, SNAPSHOT_WITHDRAW, STATUS
+from cluster.node.replicas.pacing import COPY_REST_FACTOR
 from cluster.node.rpc import Method, RpcError
 from cluster.node.storage.scrub_group import ReplicaDifference, Scrubbed, ScrubCalls, scrub_group
-from cluster.node.storage.scrub_service import as_event
+from cluster.node.storage.scrub_service import COMPARISONS_BURST, as_event
 from cluster.runtime.base import Cluster
 from cluster.runtime.embedded import EmbeddedCluster
 from cluster.runtime.state import archive_of
@@ -54,7 +55,6 @@ RETRY_S = 0.5
 SCRUB_ATTEMPTS = 3
 OVERTAKEN = "the archive began anew with an image beyond"
 """Prefix of a problem that a later barrier resolves."""
-AT_ONCE = 4
 
 DAMAGE_TOLD = (
     "replica-damage",
@@ -70,6 +70,21 @@ DAMAGE_TOLD = (
 Tell = Callable[..., object]
 """``tell(event, **fields)``: an event for the timeline."""
 Progress = Callable[[str], object]
+
+
+class Pace(NamedTuple):
+    """How much of a cluster a scrub may take."""
+
+    at_once: int
+    """Partitions that are compared at the same time."""
+    comparison_s: float = 0.0
+    """The least time for each, after a burst as in the background scrub."""
+    rest_factor: float = 0.0
+    """Reading a disk or the archive rests so many times as long as it has worked."""
+
+
+FULL_SPEED = Pace(at_once=4)
+GIVING_WAY = Pace(at_once=2, comparison_s=0.5, rest_factor=COPY_REST_FACTOR)
 
 
 class ArchiveReader(Protocol):
@@ -90,6 +105,7 @@ class ScrubTarget:
     reader: ArchiveReader | None = None
     heal: bool = False
     tell: Tell = lambda event, **fields: None
+    pace: Pace = FULL_SPEED
     statuses: dict[str, tuple[float, dict[str, Mapping[str, Any]]]] = field(default_factory=dict)
     """By node: until when its last status is used, and its replicas by group."""
 
@@ -159,6 +175,7 @@ def scrub(
     reader: ArchiveReader | None = None,
     heal: bool = False,
     disks: bool = False,
+    pace: Pace = FULL_SPEED,
     tell: Tell = lambda event, **fields: None,
     progress: Progress = lambda text: None,
 ) -> Scrub:
@@ -168,21 +185,26 @@ def scrub(
     agree, and have damaged objects of the archive stored again.
     """
     zones = {name: node.az for name, node in cluster.nodes.items()}
-    target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell)
-    read = read_disks(control, roles, check, progress) if disks else []
+    target = ScrubTarget(getattr(cluster, "id", ""), roles, zones, reader, heal, tell, pace)
+    read = read_disks(control, roles, check, progress, pace) if disks else []
     known = [group.view.group for group in view.groups if group.view.table != SYSTEM]
     for _ in range(TRIES):
         if UNLISTED not in (parts := partitions(placement(control, roles), known)):
             break
         time.sleep(RETRY_S)
 
-    def job(part: PlacedGroup) -> ScrubGroup:
-        return asyncio.run(scrub_one(ControlCalls(control), target, part))
+    def job(number: int, part: PlacedGroup) -> ScrubGroup:
+        earliest_end = time.monotonic() + pace.comparison_s
+        result = asyncio.run(scrub_one(ControlCalls(control), target, part))
+        if number >= COMPARISONS_BURST:
+            time.sleep(max(0.0, earliest_end - time.monotonic()))
+        return result
 
     def scrub_all(some: list[PlacedGroup]) -> Iterator[ScrubGroup]:
-        pool = ThreadPoolExecutor(AT_ONCE)
+        pool = ThreadPoolExecutor(pace.at_once)
         try:
-            for number, started in enumerate([pool.submit(job, part) for part in some], 1):
+            jobs = [pool.submit(job, number, part) for number, part in enumerate(some)]
+            for number, started in enumerate(jobs, 1):
                 progress(f"comparing partition {number:,} of {len(some):,}")
                 check()
                 yield started.result()
@@ -243,7 +265,11 @@ def partitions(placed: Mapping[str, Any], known: Sequence[str] = ()) -> list[Pla
 
 
 def read_disks(
-    control: NodeCalls, roles: Mapping[str, str], check: Callable[[], None], progress: Progress = lambda text: None
+    control: NodeCalls,
+    roles: Mapping[str, str],
+    check: Callable[[], None],
+    progress: Progress = lambda text: None,
+    pace: Pace = FULL_SPEED,
 ) -> list[ScrubDisk]:
     """Have each storage and control plane node in turn scan its disk for corruption; return the results."""
     found, nodes = [], sorted(name for name, role in roles.items() if role in ("storage", "autoadmin"))
@@ -253,7 +279,8 @@ def read_disks(
         try:
             status = control.call(node, "status", {}, DISK_STATUS_S)
             used = (status.get("disk_bytes") or 0) - (status.get("disk_free_bytes") or 0)
-            said = control.call(node, "scrub-disk", {}, DISK_TIMEOUT_S + used / DISK_BYTES_PER_S)
+            limit_s = (DISK_TIMEOUT_S + used / DISK_BYTES_PER_S) * (1 + pace.rest_factor)
+            said = control.call(node, "scrub-disk", {"give_way": pace.rest_factor > 0}, limit_s)
             found.append(
                 ScrubDisk(node=node, bytes=int(said["bytes"]), seconds=float(said["seconds"]), bad=int(said["bad"]))
             )
@@ -272,7 +299,8 @@ async def scrub_one(calls: ScrubCalls, target: ScrubTarget, part: PlacedGroup) -
     async def rebuild(slot: int) -> Reference:
         assert reader is not None
         place = ChainOwner(part.cluster or target.cluster, part.table, part.group, part.start, part.end)
-        return await rebuild_at(calls, reader, place, slot, partial(upload_error, calls, part.group, named))
+        why_not = partial(upload_error, calls, part.group, named)
+        return await rebuild_at(calls, reader, place, slot, why_not, target.pace)
 
     def found(difference: ReplicaDifference) -> None:
         target.tell("replica-damage", by="scrub", **as_event(part.group, difference))
@@ -355,6 +383,7 @@ async def rebuild_at(
     place: ChainOwner,
     slot: int,
     why_not: Callable[[], Awaitable[str]] = _no_error,
+    pace: Pace = FULL_SPEED,
 ) -> Reference:
     """Rebuild a group's rows at log ``slot`` from the closest snapshot and the log, once that slot is archived. It is
     not waited for while ``why_not`` names a reason."""
@@ -379,9 +408,13 @@ async def rebuild_at(
     reference.damaged += unreadable
     reference.problems += [f"{name}: the manifest cannot be read" for name in unreadable]
     for wanted in reference.wanted(archive.plan_rebuild(place, manifests, slot)):
+        began_s = calls.now()
         reference.take(wanted, reader.get_now(wanted.name))
+        if pace.rest_factor:
+            await calls.sleep(pace.rest_factor * (calls.now() - began_s))
         if (birth := reference.birth) is not None:
-            reference.inherit(await rebuild_at(calls, reader, lineage.place_of(place, birth.parent), birth.slot))
+            parent = lineage.place_of(place, birth.parent)
+            reference.inherit(await rebuild_at(calls, reader, parent, birth.slot, pace=pace))
     return reference
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from cluster.node import calls
 from cluster.node.replicas.host import ReplicaHost
+from cluster.node.replicas.pacing import Pacer
 from cluster.node.replicas.replica import Replica
 from cluster.store.page_vfs import PAGE_BYTES
 
@@ -31,12 +32,20 @@ class DiskScrub:
         self._turn = asyncio.Lock()
         self._hurried = 0
         """Callers that wait for a round without a rate limit. While there are any, a slow round hurries."""
+        self._giving_way = 0
+        """Those of them that want it to give way to clients all the same."""
+        self._pacer = Pacer(host.world, host.trees.load, host.config.limits)
         self._bad = 0
         """Damaged places found by all rounds so far."""
         host.rpc.register_async(calls.SCRUB_DISK, self._on_scrub, dict[str, Any])
 
     async def _on_scrub(self, sender: str, params: dict[str, Any]) -> dict[str, Any]:
-        return await self.once(float(params.get("bytes_per_s") or NO_LIMIT))
+        gives_way = bool(params.get("give_way"))
+        self._giving_way += gives_way
+        try:
+            return await self.once(float(params.get("bytes_per_s") or NO_LIMIT))
+        finally:
+            self._giving_way -= gives_way
 
     async def once(self, bytes_per_s: float = NO_LIMIT) -> dict[str, Any]:
         """Scrub the disk at a limited rate; return the bytes read, seconds taken and number of damaged places.
@@ -67,7 +76,7 @@ class DiskScrub:
         at: int | None = 0
         read = 0
         while at is not None and not replica.damaged:
-            began = at
+            began, began_s = at, self._host.world.now()
             found = await self._host.trees.scrub_some(replica, at, PAGES_PER_PIECE)
             if found is None:
                 self._bad += 1  # it was found out by the attempt itself
@@ -78,7 +87,7 @@ class DiskScrub:
             if corrupt:
                 self._bad += len(corrupt)
                 return read  # the image is being rebuilt by now
-            await self._rest(size, bytes_per_s)
+            await self._rest(size, began_s, bytes_per_s)
         return read
 
     async def _log(self, bytes_per_s: float) -> int:
@@ -86,6 +95,7 @@ class DiskScrub:
         read, damaged = 0, await host.history.damaged_indexes()
         self._bad += len(damaged)
         for segment in (*host.history.segments(), *host.wal.segments()):
+            began_s = host.world.now()
             wrong = await host.wal.examine(segment)
             for offset, why in wrong:
                 host.world.event(
@@ -94,15 +104,17 @@ class DiskScrub:
             read, self._bad = read + segment.bytes, self._bad + len(wrong)
             if wrong:
                 damaged.append(segment.number)
-            await self._rest(segment.bytes, bytes_per_s)
+            await self._rest(segment.bytes, began_s, bytes_per_s)
         if damaged:
             gone = await host.log_keeper.renew(damaged)
             host.world.event("log-renewed", segments_removed=gone)
         return read
 
-    async def _rest(self, size: int, bytes_per_s: float) -> None:
-        """Sleep to keep the scrub within its rate limit, unless a caller is waiting for an unthrottled pass."""
+    async def _rest(self, size: int, began_s: float, bytes_per_s: float) -> None:
+        """Sleep after a read, to keep within the rate limit. In a hurry, only give way to clients, or not even that."""
         world = self._host.world
+        if self._hurried and self._hurried == self._giving_way:
+            await self._pacer.copied((), took_s=world.now() - began_s)
         until = world.now() + size / bytes_per_s
         while not self._hurried and (left := until - world.now()) > 0:
             await world.sleep(min(left, REST_MAX_S))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.node.replicas.replica import Replica
+from cluster.sim.disk import DiskProfile
 from cluster.store.anatomy import Extent, tree_extents
 from tests.helpers.database import SimDatabase
 
@@ -103,3 +104,16 @@ def test_a_replica_that_is_removed_during_a_checkpoint_is_not_said_to_be_damaged
     checkpoint = host.world.spawn(host.trees.checkpoint(replica), "checkpoint")
     db.sim.run_until(checkpoint.done, 5)
     assert (db.sim.count("tree-damage"), db.sim.count("rebuild-began")) == (0, 0)
+
+
+@pytest.mark.parametrize(("rate", "slower"), [(60, True), (0, False)])
+def test_a_scrub_of_the_disk_gives_way_only_while_there_are_clients(rate: int, slower: bool) -> None:
+    db, leader, _ = settled()
+    me = leader.host.name
+    db.sim.nodes[me].disk.profile = DiskProfile(call_s=0.05, stall_probability=0.0)
+    db.rate = rate
+    leader.host.trees.load.is_busy()  # or its first answer would count the load before
+    db.sim.run_for(2)
+    at_full_speed = db.sim.call(me, "scrub-disk", {}, 20.0)["seconds"]
+    giving_way = db.sim.call(me, "scrub-disk", {"give_way": True}, 20.0)["seconds"]
+    assert (giving_way > 2 * at_full_speed) == slower

@@ -28,7 +28,7 @@ from chaos.engine.view import EMPTY, View
 from chaos.nemesis.leftovers import OwnerMarks, collect, difference, set_apart
 from chaos.playbook import parse
 from chaos.playbook.probes import holds
-from cluster.gameday.evidence.scrub import scrub
+from cluster.gameday.evidence.scrub import GIVING_WAY, scrub
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import catalogue, find_plant
 from cluster.gameday.view import ClusterView
@@ -441,6 +441,15 @@ def test_a_large_scrub_shows_progress_and_does_not_list_all_replicas_for_each_gr
     assert shown[-1] == "comparing partition 500 of 500"
     assert sum(method == "status" for method, _ in nodes.calls) < 100
     assert {timeout_s for method, timeout_s in nodes.calls if method == "scrub-disk"} == {120 + 2000}
+
+
+def test_a_scrub_that_gives_way_rests_after_a_burst_and_allows_disks_more_time(monkeypatch) -> None:
+    nodes, rests = ManyGroups(), []
+    monkeypatch.setattr("time.sleep", rests.append)
+    nodes.scrub(disks=True, pace=GIVING_WAY)
+    assert len(rests) == 500 - 16
+    assert 0 < max(rests) <= 0.5
+    assert {timeout_s for method, timeout_s in nodes.calls if method == "scrub-disk"} == {5 * (120 + 2000)}
 
 
 def test_a_scrub_that_is_stopped_begins_no_further_groups() -> None:

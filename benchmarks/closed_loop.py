@@ -3,8 +3,8 @@
     echo '{"protocol": "dynamodb", "endpoints": [...], ...}' | python -m benchmarks.closed_loop
 
 The same connections, parser and greenlets for every target: what differs is the request. Prints one JSON object:
-``{"requests", "sent", "errors", "seconds", "p50_ms", "p99_ms", "p999_ms", "cpu_s", "first_error"}``;
-``sent`` counts the warm-up, too.
+``{"requests", "sent", "errors", "seconds", "p50_ms", "p99_ms", "p999_ms", "latency", "cpu_s", "first_error"}``;
+``sent`` counts the warm-up, too, and ``latency`` is a histogram in the buckets of :mod:`loadgen.stats`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,8 @@ from loadgen.stats import bucket_of, percentile_ms
 
 TIMEOUTS = Timeouts(connect_s=5.0, answer_s=30.0)
 WARM_UP_SHARE = 0.2
-"""The first fifth of the time is not counted."""
+WARM_UP_MAX_S = 2.0
+"""The load first runs for a fifth of the time, or at most so long, without being counted."""
 
 MakeRequest = Callable[[int, int], bytes]
 """``(endpoint index, request number) -> bytes`` to send."""
@@ -97,7 +98,7 @@ class Loop:
 
     def run(self) -> dict[str, Any]:
         now = time.perf_counter()
-        self.begin = now + self.job.seconds * WARM_UP_SHARE
+        self.begin = now + min(self.job.seconds * WARM_UP_SHARE, WARM_UP_MAX_S)
         self.end = self.begin + self.job.seconds
         cpu_s = [0.0]
 
@@ -117,6 +118,7 @@ class Loop:
             "p50_ms": percentile_ms(self.latency, 0.5),
             "p99_ms": percentile_ms(self.latency, 0.99),
             "p999_ms": percentile_ms(self.latency, 0.999),
+            "latency": self.latency,
             "cpu_s": time.process_time() - cpu_s[0],
             "first_error": self.first_error,
         }

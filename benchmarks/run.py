@@ -33,6 +33,7 @@ from benchmarks import (
 from benchmarks.cell import closed_loop, say, spoken
 from benchmarks.checkers import checking, large_histories
 from benchmarks.cpu import cpu_s, resident_mb
+from benchmarks.releases import Release
 from benchmarks.subjects import goals
 from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from cluster.runtime import RuntimeFailed
@@ -166,6 +167,7 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.run", description=__doc__)
     parser.add_argument("--only", help=f"parts to run, comma-separated, of {', '.join(PARTS + ON_REQUEST)}")
     parser.add_argument("--all", action="store_true", help="all usual parts, instead of one table against etcd")
+    parser.add_argument("--against", metavar="COMMIT", help="that one table against an earlier release, not etcd")
     parser.add_argument("--targets", default=TARGETS, help="for operations, comma-separated")
     parser.add_argument("--runtime", choices=("docker", "local"), help="where our cluster runs")
     parser.add_argument("--seconds", type=float, default=4.0, help="per cell of the table")
@@ -184,7 +186,10 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> None:
     arguments = parse(argv)
     if not (arguments.all or arguments.only or arguments.json) and arguments.targets == TARGETS:
-        print(goals.summary(arguments.runtime))
+        peer: Target = Etcd()
+        if arguments.against:
+            peer = Release(arguments.against, arguments.runtime)
+        print(goals.summary(arguments.runtime, peer))
         return
     targets: dict[str, Target] = {"blackstart": Blackstart(arguments.runtime), "moto": Moto(), "etcd": Etcd()}
     report: dict[str, Any] = {"schema": 1, "cores": os.cpu_count(), "seconds": arguments.seconds}

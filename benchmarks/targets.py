@@ -17,10 +17,13 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from loadgen.address import Address
 from loadgen.table import Admin, ensure_table
+
+if TYPE_CHECKING:
+    from cluster.runtime.base import Cluster, Runtime
 
 START_LIMIT_S = 60.0
 OWN_DISK_BYTES = 1 << 30
@@ -201,7 +204,7 @@ class Blackstart:
     def __init__(self, kind: str | None = None, topology: str = "small", partitions: int | None = None) -> None:
         """``partitions``: of the table; None: as many as one on demand has."""
         self.kind = kind
-        self._topology = topology
+        self.topology = topology
         self._partitions = partitions
 
     def missing(self) -> str | None:
@@ -214,15 +217,24 @@ class Blackstart:
         return None
 
     @contextmanager
-    def running(self) -> Iterator[Running]:
+    def started(self, kind: Runtime) -> Iterator[Cluster]:
         from chaos.machines.claims import FOR
-        from cluster import runtime, topology
+        from cluster import topology
+
+        cluster = kind.up(topology.load(self.topology), labels={FOR: "benchmarks"})
+        try:
+            yield cluster
+        finally:
+            cluster.down()
+
+    @contextmanager
+    def running(self) -> Iterator[Running]:
+        from cluster import runtime
 
         kind = runtime.choose(self.kind)
         make_images(kind)
         began = time.monotonic()
-        cluster = kind.up(topology.load(self._topology), labels={FOR: "benchmarks"})
-        try:
+        with self.started(kind) as cluster:
             up_s = time.monotonic() - began
             urls = _reachable(cluster)
             admin = Admin(urls, cluster.access_key, cluster.secret_key, cluster.region)
@@ -248,5 +260,3 @@ class Blackstart:
                 {"up_s": up_s, "serving_s": serving_s, "kind": cluster.kind, "nodes": len(cluster.nodes)},
                 cluster,
             )
-        finally:
-            cluster.down()

@@ -13,8 +13,8 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-PEER = "ea3fb3e"
+from benchmarks.releases import LATEST, ROOT, checkout_of
+
 SHOPS = {"flawed": ["compose.yaml"], "repaired": ["compose.yaml", "repaired.yaml"]}
 COMMON = "crash,pause,restart,slow,cut,reset,power-off,disk-full,restart-all"
 """The faults that every release has."""
@@ -36,12 +36,9 @@ def measure(code: Path, files: list[str], only: str, out: Path) -> str:
     return f"{took_s:4.0f} s  {counts}; {result['verdict']} {findings}"
 
 
-def main(peer: str = PEER) -> None:
-    archive = subprocess.run(["git", "archive", peer], cwd=ROOT, check=True, capture_output=True).stdout
-    with tempfile.TemporaryDirectory() as scratch:
-        earlier, out = Path(scratch, "code"), Path(scratch, "runs")
-        earlier.mkdir()
-        subprocess.run(["tar", "--extract"], input=archive, cwd=earlier, check=True)
+def main(peer: str = LATEST) -> None:
+    with checkout_of(peer) as earlier, tempfile.TemporaryDirectory() as scratch:
+        out = Path(scratch)
         # So that neither pays for building the image.
         print(f"{'repaired':9} {'recreate':9} {measure(ROOT, SHOPS['repaired'], 'recreate', out)}", flush=True)
         for shop, files in SHOPS.items():

@@ -19,7 +19,7 @@ from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import cpu_s, spent_s, spoken_budget, spoken_room, switches
 from benchmarks.hops import SORTED, make_sorted_table
 from benchmarks.subjects.hollow import Hollow
-from benchmarks.targets import Blackstart, Etcd, Moto, Running
+from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
 from loadgen.table import Admin
 
 PAIRS = 5
@@ -153,15 +153,16 @@ def against_etcd(ours: Running) -> dict[str, str]:
         return rows | hollow_against_etcd(Hollow(ours.cluster), theirs)
 
 
-def summary(runtime: str | None) -> str:
-    """One short table: our rate, etcd's, and the ratio."""
-    if reason := Etcd().missing():
+def summary(runtime: str | None, peer: Target) -> str:
+    """One short table: our rate, the peer's, and the ratio."""
+    if reason := peer.missing():
         raise SystemExit(f"benchmarks: {reason}; --all measures the rest without it")
-    lines = [f"{'requests a second':34} {'Blackstart':>10} {'etcd':>7} {'ratio':>6}"]
-    with Blackstart(runtime).running() as ours, Etcd().running() as theirs:
-        make_tables(ours)
-        fill(ours)
-        fill(theirs)
+    lines = [f"{'requests a second':34} {'Blackstart':>10} {peer.name.partition(',')[0]:>7} {'ratio':>6}"]
+    with Blackstart(runtime).running() as ours, peer.running() as theirs:
+        for running in (ours, theirs):
+            if running.cluster is not None:
+                make_tables(running)
+            fill(running)
         for load in LOADS:
             a, b = ([turn.rate for turn in turns] for turns in in_turns(load, ours, theirs))
             lines.append(f"{load.name:34} {median(a):10,.0f} {median(b):7,.0f} {median(map(truediv, a, b)):6.2f}")

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import partial
@@ -31,6 +31,9 @@ from loadgen.client import Connection, MaybeSent, NotSent, signers_for
 CLIENTS = 32
 QUIET_S = 20
 LIMIT_S = 1200
+SLOW_COPY_PUTS_PER_S = 500
+SLOW_COPY_DELAY = "250ms"
+"""Each round trip of a copy carries 600 KB, so a gigabyte then takes seven minutes."""
 
 
 class Sample(NamedTuple):
@@ -79,13 +82,36 @@ class Scale:
 
     def replace(self) -> None:
         """A follower loses its disk while a third of the top write rate goes on."""
-        (node, _), before = self._follower(), self._events("snapshot-installed")
-        lost = {(it["group"], it["replica"]) for holder, it in self._replicas() if holder == node}
+        with self._more_puts(), self._replacing(self._follower()[0]):
+            pass
+
+    def replace_slowly(self) -> None:
+        """The same, but its zone is far away, which draws the copy out until half the table's size has been written."""
+        node, _ = self._follower()
+        zone = f"--select=role=storage,az={self._cluster.nodes[node].az}"
+        with self.load(SLOW_COPY_PUTS_PER_S, 1.0), self._replacing(node) as written_mb:
+            self._command("fault", "inject", "latency", zone, "--for=10m", f"--with=delay: {SLOW_COPY_DELAY}")
+            until(lambda: written_mb() >= self._options.megabytes / 2)
+            self._command("fault", "heal")
+
+    @contextmanager
+    def _replacing(self, node: str) -> Iterator[Callable[[], float]]:
+        """Wipe a node's disk, and at the end wait for its replacements. Yields how much has been written since."""
+        lost = {replica["group"] for holder, replica in self._replicas() if holder == node}
+        copies, failed = self._events("snapshot-installed", lost), self._events("snapshot-failed", lost)
         replaced = self._events("replacement-done") + len(self._control.call(node, "status")["replicas"])
-        with self._more_puts():
-            self._wipe(node)
-            until(lambda: self._events("replacement-done") >= replaced)
-        self._remark = f"replicas lost: {len(lost)}, copies: {self._events('snapshot-installed') - before}"
+        self._wipe(node)
+        first = len(self._samples)
+
+        def written_mb() -> float:
+            puts = sum(sample.put and not sample.failure for sample in self._samples[first:])
+            return puts * ITEM_BYTES / 1e6
+
+        yield written_mb
+        until(lambda: self._events("replacement-done") >= replaced)
+        copies = self._events("snapshot-installed", lost) - copies
+        failed = self._events("snapshot-failed", lost) - failed
+        self._remark = f"replicas lost: {len(lost)}, copies: {copies}, failed: {failed}; {written_mb():.0f} MB written"
 
     def _wipe(self, node: str) -> None:
         for replica in self._control.call(node, "status")["replicas"]:
@@ -101,9 +127,11 @@ class Scale:
         self._cluster.kill([node])
         self._cluster.boot([node])
 
-    def _events(self, event: str) -> int:
+    def _events(self, event: str, groups: Collection[str] = ("",)) -> int:
+        """How often the nodes have logged an event that names one of the groups; by default, any."""
         files = (node.events for node in self._cluster.nodes.values() if node.events.exists())
-        return sum(file.read_text().count(f'"event":"{event}"') for file in files)
+        lines = (line for file in files for line in file.read_text().splitlines() if f'"event":"{event}"' in line)
+        return sum(any(group in line for group in groups) for line in lines)
 
     def drain(self) -> None:
         self._empty(self._follower()[0])
@@ -127,6 +155,9 @@ class Scale:
 
     def scrub(self) -> None:
         self._command("scrub")
+
+    def fast_scrub(self) -> None:
+        self._command("scrub", "--fast")
 
     def split(self) -> None:
         _, group = self._follower()
@@ -241,8 +272,8 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def main() -> None:
-    phases = ["baseline", "rebuild", "drain", "move", "scrub", "top_rate", "busy", "replace", "split"]
-    phases += "tables", "memds_paused", *["faults"] * 6, "recover"
+    phases = ["baseline", "rebuild", "drain", "move", "top_rate", "busy", "replace", "replace_slowly", "split"]
+    phases += "tables", "scrub", "fast_scrub", "memds_paused", *["faults"] * 6, "recover"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--megabytes", type=int, default=2000, help="of the table")
     parser.add_argument("--partitions", type=int, default=2)

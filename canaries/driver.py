@@ -18,6 +18,7 @@ import signal
 import sys
 import time
 from collections import Counter, defaultdict
+from functools import partial
 from pathlib import Path
 
 import gevent
@@ -27,7 +28,8 @@ from gevent.pool import Group
 
 from blackstart._shared.aws.signing import Signer
 from blackstart._shared.open_files import raise_open_files_limit
-from blackstart._shared.web.timing import Stopwatch
+from blackstart._shared.web.responses import Response
+from blackstart._shared.web.timing import Lap, Stopwatch
 from canaries.availability import OVERDUE
 from canaries.config import (
     EXIT_CONFIG,
@@ -40,26 +42,32 @@ from canaries.config import (
     read_credentials,
 )
 from canaries.owner import OwnerWatch
-from canaries.plan import Judged, Round, Rounds
-from canaries.sources.counts import REFUSALS, result_of
+from canaries.plan import Round, Rounds
+from canaries.probing import ProbeRecorder
 from loadgen.address import Address
-from loadgen.client import LoadClient, MaybeSent, NotSent
+from loadgen.client import LoadClient, MaybeSent, perform
 from loadgen.fleet import Credentials
-from loadgen.plan import PlannedOperation
-from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from reports.rundir.clock import boot_s
-from reports.rundir.probes import Probe, ProbeLog
+from reports.rundir.probes import ProbeLog
 
 SPREAD_S = 1.0
 """Rounds of one interval are staggered over this time, so that queueing does not inflate latencies."""
 
 
-class Canary:
+class Canary(ProbeRecorder):
     """One zone's canary: sends rounds of probes to the endpoints and records the results."""
 
     def __init__(self, config: CanaryConfig, record: ProbeLog) -> None:
+        super().__init__(
+            record,
+            config.az,
+            [(endpoint.url, endpoint.az) for endpoint in config.endpoints],
+            boot_s,
+            item_bytes=config.item_bytes,
+            indexed=config.indexed,
+            excusing=config.probing.excusing,
+        )
         self.config = config
-        self.record = record
         count = len(config.endpoints)
         self.rounds = (
             [
@@ -70,8 +78,6 @@ class Canary:
             else [Rounds(config.name, config.table, count, config.offset)]
         )
         """One series of rounds through all endpoints; or one for each, where they are databases of their own."""
-        self.sent = 0
-        self.good = 0
         self.failure: Exception | None = None
         self.farewell = ""
         """Why the canary stopped without being asked."""
@@ -141,7 +147,9 @@ class Canary:
         try:
             lacks = self.config.endpoints[current.endpoint].lacks
             for op in (op for op in probing.operations if op not in lacks):
-                self._probe(client, current, current.operation(op))
+                stopwatch = Stopwatch()
+                exchange = self.begin(current, op, stopwatch if probing.timed else None)
+                perform(exchange, partial(self._call, client, stopwatch.lap))
                 if self._stopped.is_set():
                     break
         except Exception as error:
@@ -152,52 +160,15 @@ class Canary:
             rounds.end(current)
             idle.append(client)
 
-    def _probe(self, client: LoadClient, current: Round, operation: PlannedOperation) -> None:
-        """Send one probe, check its answer and record the result."""
-        endpoint = self.config.endpoints[current.endpoint]
-        began_s, stopwatch, probing = boot_s(), Stopwatch(), self.config.probing
-        outcome = self._attempt(client, current.endpoint, operation, stopwatch)
-        took_ms = (boot_s() - began_s) * 1000
-        judged = self.judge(current, operation, outcome)
-        probe = Probe(
-            boot=round(began_s, 4),
-            az=self.config.az,
-            endpoint=endpoint.url,
-            endpoint_az=endpoint.az,
-            op=operation.op,  # type: ignore[arg-type]
-            key=operation.key,
-            outcome=judged.outcome,  # type: ignore[arg-type]
-            ms=round(took_ms, 2),
-            status=judged.status,
-            error=judged.error,
-            phases_ms=stopwatch.phases_ms if probing.timed else msgspec.UNSET,
-            excused=True if probing.excusing and result_of(*judged) in REFUSALS else msgspec.UNSET,
-        )
-        self.sent += 1
-        self.good += probe.good
-        self.record.append(probe)
-
-    def judge(self, current: Round, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """Check an answer against the key's expected value."""
-        return current.key.judge(operation, outcome)
-
-    def _attempt(
-        self, client: LoadClient, endpoint: int, operation: PlannedOperation, stopwatch: Stopwatch
-    ) -> RecordedOutcome:
-        item_bytes = self.config.item_bytes
-        body = body_of(operation, item_bytes, indexed=self.config.indexed)
-        try:
-            with gevent.Timeout(self.config.overdue_s, MaybeSent(OVERDUE)):
-                response = client.call(endpoint, API[operation.op], body, stopwatch.lap)
-                # A wrong clock on this machine is no outage. In our own clusters it is an injected fault.
-                answer = (response.status, response.body, response.headers.get("date", ""))
-                if self.config.apart and self._signers[endpoint].adopt_clock(*answer, time.time()):
-                    response = client.call(endpoint, API[operation.op], body, stopwatch.lap)
-        except NotSent as error:
-            return RecordedOutcome("fail", 0, str(error), None)
-        except MaybeSent as error:
-            return RecordedOutcome("unknown", 0, str(error), None)
-        return outcome_of(operation, response.status, response.body, item_bytes)
+    def _call(self, client: LoadClient, lap: Lap, endpoint: int, api: str, body: bytes) -> Response:
+        """One request, which is given up when its window is about to be judged."""
+        with gevent.Timeout(self.config.overdue_s, MaybeSent(OVERDUE)):
+            response = client.call(endpoint, api, body, lap)
+            # A wrong clock on this machine is no outage. In our own clusters it is an injected fault.
+            answer = (response.status, response.body, response.headers.get("date", ""))
+            if self.config.apart and self._signers[endpoint].adopt_clock(*answer, time.time()):
+                response = client.call(endpoint, api, body, lap)
+        return response
 
 
 def install(plant: Path, canary: Canary) -> None:

@@ -10,7 +10,7 @@ import os
 import ssl
 import time
 import zlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import gevent
 import gevent.socket
@@ -19,6 +19,7 @@ from blackstart._shared.aws.signing import Signer
 from blackstart._shared.web.responses import BadResponse, Response, ResponseParser, uncompressed
 from blackstart._shared.web.timing import Lap, untimed
 from loadgen.address import Address, Diversions, Timeouts
+from loadgen.recording import Exchange
 from loadgen.transport.route import ProxyRefused, Route
 from loadgen.transport.stream import SocketStream
 from loadgen.transport.tls import Bytes, seconds_left
@@ -187,6 +188,23 @@ class LoadClient:
     def close(self) -> None:
         for connection in self._connections:
             connection.close()
+
+
+def perform(exchange: Exchange, call: Callable[[int, str, bytes], Response]) -> None:
+    """The loop for greenlets: make the attempts of one operation. ``call`` is like :meth:`LoadClient.call`."""
+    while True:
+        try:
+            response = call(exchange.endpoint, exchange.api, exchange.body)
+        except NotSent as error:
+            exchange.failed("fail", str(error))
+        except MaybeSent as error:
+            exchange.failed("unknown", str(error))
+        else:
+            exchange.answered(response.status, response.body)
+        if exchange.is_over:
+            return
+        gevent.sleep(exchange.pause_s)
+        exchange.retry()
 
 
 def signers_for(

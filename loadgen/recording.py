@@ -1,17 +1,12 @@
-"""Records the operations of the DynamoDB load, and decides where each attempt goes and whether another follows.
+"""Records operations on a DynamoDB endpoint, and decides where each attempt goes and whether another follows.
 
-It does no I/O on the network and never waits, so the real load and the simulated one both drive it::
-
-    exchange = recorder.begin(operation)
-    while True:
-        send exchange.body to exchange.endpoint, and call exchange.answered() or exchange.failed()
-        if exchange.is_over:
-            break
-        wait for exchange.pause_s, and call exchange.retry()
+An :class:`Exchange` does no I/O on the network and never waits. One loop for greenlets, :func:`loadgen.client.perform`,
+and one for the simulator's virtual time drive those of the load and of the canaries alike.
 """
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
@@ -24,6 +19,34 @@ from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
 from reports.rundir.history import HistoryWriter
 
 NS = 1_000_000_000
+
+
+class Exchange(ABC):
+    """One operation from its invocation to its outcome. Its loop sends ``body`` to ``endpoint`` and reports what came
+    of it. Unless the exchange is then over, the loop waits for ``pause_s`` and sends it again."""
+
+    def __init__(self, operation: PlannedOperation, item_bytes: int, *, indexed: bool, endpoint: int = 0) -> None:
+        self.operation = operation
+        self.item_bytes = item_bytes
+        self.api = API[operation.op]
+        self.body = body_of(operation, item_bytes, indexed=indexed)
+        self.endpoint = endpoint
+        self.is_over = False
+        self.pause_s = 0.0
+
+    def answered(self, status: int, body: bytes) -> None:
+        self._attempted(outcome_of(self.operation, status, body, self.item_bytes))
+
+    def failed(self, outcome: Literal["fail", "unknown"], error: str) -> None:
+        """The attempt got no answer. It is ``fail`` only if nothing was sent."""
+        self._attempted(RecordedOutcome(outcome, 0, error, None))
+
+    def retry(self) -> None:  # most exchanges have one attempt
+        """Prepare the next attempt, after the pause."""
+
+    @abstractmethod
+    def _attempted(self, outcome: RecordedOutcome) -> None:
+        """Record the outcome and set ``is_over``, or set ``pause_s`` for another attempt."""
 
 
 @dataclass(eq=False)
@@ -39,9 +62,9 @@ class LoadRecorder:
     retries: int
     window: LoadSecond = field(default_factory=LoadSecond)
 
-    def begin(self, operation: PlannedOperation, intended_ns: int | None = None) -> Exchange:
+    def begin(self, operation: PlannedOperation, intended_ns: int | None = None) -> LoadExchange:
         """Record an invocation. Raises :class:`OSError` if that fails, and then the operation must not be sent."""
-        return Exchange(self, operation, intended_ns)
+        return LoadExchange(self, operation, intended_ns)
 
     def take_window(self) -> LoadSecond:
         """Return the statistics so far, and start anew."""
@@ -49,24 +72,20 @@ class LoadRecorder:
         return window
 
 
-class Exchange:
-    """One operation from its invocation to its outcome, over as many attempts as it may have."""
+class LoadExchange(Exchange):
+    """An operation of the load: it is in the history before it is sent, and may be retried at another endpoint."""
 
     outcome: RecordedOutcome
     latency_ns: int
     """From the time at which it was due. Both are set when it is over."""
 
     def __init__(self, recorder: LoadRecorder, operation: PlannedOperation, intended_ns: int | None) -> None:
-        self._recorder = recorder
-        self._operation = operation
-        self._attempts: Attempts | None = None
-        self.is_over = False
-        self.pause_s = 0.0
-        self.api = API[operation.op]
-        self.body = body_of(operation, recorder.item_bytes, indexed=recorder.indexed)
         now_ns = recorder.now_ns()
+        endpoint = recorder.endpoints.pick(now_ns / NS)
+        super().__init__(operation, recorder.item_bytes, indexed=recorder.indexed, endpoint=endpoint)
+        self._recorder = recorder
+        self._attempts: Attempts | None = None
         self._intended_ns = now_ns if intended_ns is None else intended_ns
-        self.endpoint = recorder.endpoints.pick(now_ns / NS)
         url = recorder.endpoints.urls[self.endpoint]
         self._number = recorder.history.invoke(
             *operation, az=recorder.az, endpoint=url, intended_ns=self._intended_ns, t_ns=now_ns
@@ -79,12 +98,11 @@ class Exchange:
             recorder.endpoints.errored(self.endpoint, recorder.now_ns() / NS)
         else:
             recorder.endpoints.succeeded(self.endpoint)
-        self._attempted(outcome_of(self._operation, status, body, recorder.item_bytes))
+        super().answered(status, body)
 
     def failed(self, outcome: Literal["fail", "unknown"], error: str) -> None:
-        """The attempt got no answer. It is ``fail`` only if nothing was sent."""
         self._recorder.endpoints.failed(self.endpoint, self._recorder.now_ns() / NS)
-        self._attempted(RecordedOutcome(outcome, 0, error, None))
+        super().failed(outcome, error)
 
     def retry(self) -> None:
         self.endpoint = self._recorder.endpoints.pick(self._recorder.now_ns() / NS)
@@ -96,7 +114,7 @@ class Exchange:
             self._complete(outcome)
             return
         else:
-            self._attempts = Attempts(self._operation, outcome, self._recorder.retries)
+            self._attempts = Attempts(self.operation, outcome, self._recorder.retries)
         if self._attempts.go_on:
             self.pause_s = self._attempts.pause_s
         else:
@@ -111,4 +129,4 @@ class Exchange:
         self.outcome = outcome
         self.latency_ns = done_ns - self._intended_ns
         self.is_over = True
-        recorder.window.complete(self._operation.op, outcome.outcome, self.latency_ns, unmet=outcome.unmet)
+        recorder.window.complete(self.operation.op, outcome.outcome, self.latency_ns, unmet=outcome.unmet)

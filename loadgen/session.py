@@ -16,7 +16,7 @@ from gevent.event import Event
 
 from loadgen.address import Address
 from loadgen.arrivals import Arrivals, Offered, arrival_times
-from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
+from loadgen.client import LoadClient, perform, signers_for
 from loadgen.config import CONTROL_POLL_S, LoadConfig, LoadControl, read_control
 from loadgen.endpoints import Endpoints
 from loadgen.plan import OperationStream, PlannedOperation
@@ -62,19 +62,8 @@ class RecordingCaller(LoadRecorder):
         """Send one operation and record its start and outcome in the history. Returns the outcome and the latency in ns
         from the intended time. Raises only :class:`OSError`, when the history cannot be written."""
         exchange = self.begin(operation, intended_ns)
-        while True:
-            try:
-                response = client.call(exchange.endpoint, exchange.api, exchange.body)
-            except NotSent as error:
-                exchange.failed("fail", str(error))
-            except MaybeSent as error:
-                exchange.failed("unknown", str(error))
-            else:
-                exchange.answered(response.status, response.body)
-            if exchange.is_over:
-                return exchange.outcome, exchange.latency_ns
-            gevent.sleep(exchange.pause_s)
-            exchange.retry()
+        perform(exchange, client.call)
+        return exchange.outcome, exchange.latency_ns
 
     def take_window(self) -> LoadSecond:
         """Return the current statistics window, add it to the totals, and start a new one."""

@@ -11,15 +11,17 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
 from typing import Any, Final
 
 import msgspec
 
-from blackstart.history import NEVER_NS
+from blackstart._shared.web.responses import Response
 from cluster.api import OPERATIONS, DataOperation
 from cluster.api.operation import CompositeOperation, Services
 from cluster.core.errors import ApiError
-from cluster.gameday.explore import pairs
+from cluster.gameday.explore.exchanges import MemoryExchange, PairExchange, Writer
+from cluster.gameday.sending import perform
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
@@ -34,7 +36,7 @@ from cluster.wire import errors
 from loadgen.plan import OperationStream, PlannedOperation, key_name, sweep
 from loadgen.profiles import WRITES, Profile
 from loadgen.schema import table_body
-from loadgen.translate import API, body_of, outcome_of, teach
+from loadgen.translate import RecordedOutcome, teach
 from reports.rundir.history import Operation
 
 TABLE: Final = "load"
@@ -95,39 +97,26 @@ class ExploringClient:
         second = (first + self.world.rng.randrange(1, keys)) % keys
         return tuple(self.plan.conditional_put(key_name(index)) for index in (first, second))
 
-    async def attempt(self, *planned: PlannedOperation) -> Operation:
-        """Send one operation, or several as a transaction, and record them in the history; return the last record."""
-        database = self.database
-        place, invoked = len(database.history), database.now_ns()
-        for number, one in enumerate(planned, self._last + 1):
-            database.history.append(Operation(
-                self.writer, number, one.op, one.table, one.key, one.value, one.expect,
-                self.az, "", invoked, invoked, NEVER_NS, NEVER_NS, "unknown", 0, None, None,
-            ))  # fmt: skip
+    async def attempt(self, *planned: PlannedOperation) -> RecordedOutcome:
+        """Send one operation, or two as a transaction, and record them in the history; return the last outcome."""
+        database, indexed = self.database, self.database.profile.indexed
+        writer = Writer(database.history, database.now_ns, self.writer, ITEM_BYTES, self.az, indexed=indexed)
+        kind = MemoryExchange if len(planned) == 1 else PairExchange
+        exchange = kind(writer, self._last + 1, planned)
         self._last += len(planned)
-        if len(planned) == 1:
-            status, body = await self._send(planned[0])
-            judged = [outcome_of(planned[0], status, body, ITEM_BYTES)]
-        else:
-            request = pairs.request_of(planned, ITEM_BYTES, indexed=database.profile.indexed)
-            status, body = await self.carry_out(pairs.NAME, request)
-            judged = pairs.outcomes_of(planned, status, body, ITEM_BYTES)
-        ended = database.now_ns()
-        for at, (one, outcome) in enumerate(zip(planned, judged, strict=True), place):
-            database.history[at] = msgspec.structs.replace(
-                database.history[at], answered_ns=ended, outcome=outcome.outcome, status=status, error=outcome.error,
-                observed=outcome.value, ended_ns=NEVER_NS if outcome.outcome == "unknown" else ended,
-            )  # fmt: skip
+        await perform(exchange, partial(self._send, exchange.operation))
+        for one, outcome in zip(planned, exchange.outcomes, strict=True):
             if outcome.outcome == "ok":
                 database.succeeded[one.op] += 1
             teach(self.plan, one, outcome)
-        return database.history[place + len(planned) - 1]
+        return exchange.outcomes[-1]
 
-    async def _send(self, planned: PlannedOperation) -> tuple[int, bytes]:
-        body = msgspec.json.decode(body_of(planned, ITEM_BYTES, indexed=self.database.profile.indexed))
+    async def _send(self, planned: PlannedOperation, endpoint: int, api: str, body: bytes) -> Response:
+        request = msgspec.json.decode(body)
         if planned.op == "twrite" and self.database.tokens:
-            body["ClientRequestToken"] = f"{self.writer}-{self._last}"
-        return await self.carry_out(API[planned.op], body)
+            request["ClientRequestToken"] = f"{self.writer}-{self._last}"
+        status, answer = await self.carry_out(api, request)
+        return Response(status, {}, answer, keep_alive=True)
 
     async def carry_out(self, name: str, body: Any) -> tuple[int, bytes]:
         """Execute one API request and return the response's HTTP status and body."""

@@ -3,28 +3,52 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine
 from types import ModuleType
 from typing import Any, Final
 
+from blackstart._shared.web.responses import Response
 from canaries.alarm_board import AlarmBoard, alarm_of
 from canaries.availability import OVERDUE, RECORD_S, overdue_after
-from canaries.plan import STEPS, Judged, Round, Rounds
+from canaries.plan import STEPS, Round, Rounds
+from canaries.probing import ProbeRecorder
 from chaos.engine.canary import open_board
 from chaos.faults.fields import TABLE
 from chaos.playbook.model import CanarySpec
 from cluster.gameday.machines.simulated import canary_of
+from cluster.gameday.sending import Send, perform
 from cluster.gameday.simulated.clock import HostClock
-from cluster.sim.client import NoAnswer, NoConnection, SimClient
+from cluster.sim.client import SimClient
 from cluster.sim.simulation import Simulation
-from loadgen.plan import PlannedOperation
-from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
+from loadgen.recording import Exchange
 from reports.rundir import Probe, ProbeLog, RunDir
 from reports.rundir.events import Emit
 
 ITEM_BYTES: Final = 256
 Spawn = Callable[[Coroutine[Any, Any, Any]], asyncio.Task[Any]]
+
+
+class ZoneCanary(ProbeRecorder):
+    """One zone's simulated canary. ``routers`` maps each zone to its router, in the order of the endpoints."""
+
+    def __init__(
+        self, sim: Simulation, az: str, routers: dict[str, str], record: ProbeLog, timeout_s: float, *, indexed: bool
+    ) -> None:
+        endpoints = [(f"http://{router}:8000", zone) for zone, router in routers.items()]
+        super().__init__(record, az, endpoints, HostClock(sim).boot_s, ITEM_BYTES, indexed)
+        self._clients = [SimClient(sim, canary_of(az), router) for router in routers.values()]
+        """Their connections last, as those of real canaries do."""
+        self._timeout_s = timeout_s
+        self.board: AlarmBoard | None = None
+        """Who takes its probes; None before the start and after the stop."""
+
+    def send(self, endpoint: int, api: str, body: bytes) -> Awaitable[Response]:
+        return self._clients[endpoint].exchange(api, body, self._timeout_s)
+
+    def take(self, probe: Probe) -> None:
+        if self.board is not None:
+            super().take(probe)
+            self.board.take(probe)
 
 
 class SimCanaries:
@@ -42,38 +66,32 @@ class SimCanaries:
         *,
         indexed: bool = False,
     ) -> None:
-        self._sim = sim
         self._spec = spec
         self._overdue_s = overdue_after(spec.timeout, spec.window)
         self._clock = HostClock(sim)
         self._zones = tuple(sorted(routers))
-        self._routers = routers
         self._spawn = spawn
         self._emit = emit
-        self._clients = {
-            (az, where): SimClient(sim, canary_of(az), routers[where]) for az in self._zones for where in self._zones
-        }
-        """By canary and the zone of the router: their connections last, as those of real canaries do."""
-        self._logs = {az: ProbeLog(run.canaries / f"{az}.jsonl") for az in self._zones}
-        self._sent, self._good = Counter[str](), Counter[str]()
+        routers = dict(sorted(routers.items()))
+        self._canaries = [
+            ZoneCanary(sim, az, routers, ProbeLog(run.canaries / f"{az}.jsonl"), spec.timeout, indexed=indexed)
+            for az in routers
+        ]
         self._board: AlarmBoard | None = None
         self._stopping = False
         self._plant = plant
-        self._indexed = indexed
         if plant is not None and hasattr(plant, "install_canary"):
-            plant.install_canary(self)
-
-    def judge(self, current: Round, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """Classify a response against the key's expected state."""
-        return current.key.judge(operation, outcome)
+            for canary in self._canaries:
+                plant.install_canary(canary)
 
     def start(self) -> None:
         """Start each zone's simulated canary, and the evaluation of alarms."""
         zones, grace_s = self._zones, self._overdue_s + RECORD_S
         self._board = open_board(self._spec, zones, zones, self._clock.boot_s(), grace_s, self._emit, self._plant)
-        for index, az in enumerate(self._zones):
-            self._logs[az].append({"event": "ready", "boot": self._clock.boot_s(), "az": az})
-            self._spawn(self._canary(index, az))
+        for index, canary in enumerate(self._canaries):
+            canary.board = self._board
+            canary.record.append({"event": "ready", "boot": self._clock.boot_s(), "az": canary.az})
+            self._spawn(self._rounds(index, canary))
         self._spawn(self._judge())
 
     def firing(self) -> list[str]:
@@ -87,75 +105,42 @@ class SimCanaries:
         """Stop the canaries and log their totals. Responses to probes still in flight are not recorded."""
         if self._board is not None and not self._stopping:
             self._emit("canaries", state="end")
-            for az in self._zones:
-                self._emit("canary", az=az, sent=self._sent[az], good=self._good[az])
+            for canary in self._canaries:
+                canary.board = None
+                self._emit("canary", az=canary.az, sent=canary.sent, good=canary.good)
         self._stopping = True
         return []
 
     def close(self) -> None:
         """Close the probe logs."""
         self.stop()
-        for log in self._logs.values():
-            log.close()
+        for canary in self._canaries:
+            canary.record.close()
 
-    async def _canary(self, index: int, az: str) -> None:
-        rounds = Rounds(f"canary-{az}", TABLE, len(self._zones), index)
+    async def _rounds(self, index: int, canary: ZoneCanary) -> None:
+        rounds = Rounds(f"canary-{canary.az}", TABLE, len(self._zones), index)
         while not self._stopping:
-            self._spawn(self._round(az, rounds, rounds.begin()))
+            self._spawn(self._round(canary, rounds, rounds.begin()))
             await asyncio.sleep(self._spec.interval)
 
-    async def _round(self, az: str, rounds: Rounds, current: Round) -> None:
-        where = self._zones[current.endpoint]
-        client = self._clients[az, where]
+    async def _round(self, canary: ZoneCanary, rounds: Rounds, current: Round) -> None:
         for op in STEPS:
             if self._stopping:
                 return
-            await self._probe(az, where, client, current, current.operation(op))
+            await self._perform_in_time(canary.begin(current, op), canary.send)
         rounds.end(current)
 
-    async def _probe(self, az: str, where: str, client: SimClient, current: Round, operation: PlannedOperation) -> None:
-        began = self._clock.boot_s()
-        judged = self.judge(current, operation, await self._attempt_in_time(client, operation))
-        if self._stopping:
-            return
-        probe = Probe(
-            boot=round(began, 4),
-            az=az,
-            endpoint=f"http://{self._routers[where]}:8000",
-            endpoint_az=where,
-            op=operation.op,  # type: ignore[arg-type]
-            key=operation.key,
-            outcome=judged.outcome,  # type: ignore[arg-type]
-            ms=round((self._clock.boot_s() - began) * 1000, 2),
-            status=judged.status,
-            error=judged.error,
-        )
-        self._logs[az].append(probe)
-        self._sent[az] += 1
-        self._good[az] += probe.good
-        if self._board is not None:
-            self._board.take(probe)
-
-    async def _attempt_in_time(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
+    async def _perform_in_time(self, exchange: Exchange, send: Send) -> None:
         if self._overdue_s >= 2 * self._spec.timeout:
-            return await self._attempt(client, operation)
+            await perform(exchange, send)
+            return
         # Shielded: the client closes its connection only when its own timeout runs out.
-        attempt: Awaitable[RecordedOutcome] = asyncio.shield(self._spawn(self._attempt(client, operation)))
+        attempt = asyncio.shield(self._spawn(perform(exchange, send)))
         try:
             async with asyncio.timeout(self._overdue_s):
-                return await attempt
+                await attempt
         except TimeoutError:
-            return RecordedOutcome("unknown", 0, OVERDUE, None)
-
-    async def _attempt(self, client: SimClient, operation: PlannedOperation) -> RecordedOutcome:
-        try:
-            body = body_of(operation, ITEM_BYTES, indexed=self._indexed)
-            response = await client.exchange(API[operation.op], body, self._spec.timeout)
-        except NoConnection as error:
-            return RecordedOutcome("fail", 0, f"ConnectFailed: {error}", None)
-        except NoAnswer as error:
-            return RecordedOutcome("unknown", 0, str(error), None)
-        return outcome_of(operation, response.status, response.body, ITEM_BYTES)
+            exchange.failed("unknown", OVERDUE)
 
     async def _judge(self) -> None:
         assert self._board is not None

@@ -8,18 +8,20 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from itertools import tee
 from typing import Any, Final
 
 import msgspec
 
+from blackstart._shared.web.responses import Response
 from canaries.plan import STEPS
 from chaos.engine.load_window import within
 from chaos.faults.fields import TABLE
 from chaos.playbook.model import LoadSpec
 from cluster.api import OPERATIONS
 from cluster.gameday.checks.indexes import ADDED_NOTE
+from cluster.gameday.sending import perform
 from cluster.gameday.simulated.clock import HostClock
 from cluster.gameday.traffic import Line
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
@@ -69,19 +71,11 @@ class ZoneLoad(LoadRecorder):
     async def perform(self, operation: PlannedOperation, intended_ns: int | None = None) -> RecordedOutcome:
         """Send one operation and return its outcome, recording both request and response in the history."""
         exchange = self.begin(operation, intended_ns)
-        while True:
-            try:
-                response = await self._clients[exchange.endpoint].exchange(exchange.api, exchange.body, ANSWER_S)
-            except NoConnection as error:
-                exchange.failed("fail", f"ConnectFailed: {error}")
-            except NoAnswer as error:
-                exchange.failed("unknown", str(error))
-            else:
-                exchange.answered(response.status, response.body)
-            if exchange.is_over:
-                return exchange.outcome
-            await asyncio.sleep(exchange.pause_s)
-            exchange.retry()
+        await perform(exchange, self._send)
+        return exchange.outcome
+
+    def _send(self, endpoint: int, api: str, body: bytes) -> Awaitable[Response]:
+        return self._clients[endpoint].exchange(api, body, ANSWER_S)
 
 
 class SimTraffic:

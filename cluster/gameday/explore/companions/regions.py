@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from typing import Any, Final
 
 import msgspec
 
-from blackstart.history import NEVER_NS
+from blackstart._shared.web.responses import Response
 from cluster.gameday.checks import regions
 from cluster.gameday.explore.companions.router_calls import ANSWER_S, RouterCalls
 from cluster.gameday.explore.database import ITEM_BYTES, SimulatedDatabase
+from cluster.gameday.explore.exchanges import MemoryExchange, Writer
 from cluster.gameday.explore.scenario import OPS, Action, Scenario
+from cluster.gameday.sending import perform
 from cluster.node.config import NodeConfig, Region
 from cluster.node.process import Node
 from cluster.sim import deploy
@@ -26,7 +29,7 @@ from loadgen.plan import OperationStream
 from loadgen.profiles import Profile
 from loadgen.regions.table import LIMIT_S, make_global, read_regions
 from loadgen.schema import table_body
-from loadgen.translate import API, body_of, outcome_of, teach
+from loadgen.translate import teach
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import Operation
@@ -113,13 +116,15 @@ class SecondRegion:
                 self._cluster.spawn(self._attempt(plan))
 
     async def _attempt(self, plan: OperationStream) -> None:
-        planned, region, invoked = plan.next(), plan.writer, self._cluster.now_ns()
-        status, answer = await self._calls[region](API[planned.op], msgspec.json.decode(body_of(planned, ITEM_BYTES)))
-        outcome, answered = outcome_of(planned, status, msgspec.json.encode(answer), ITEM_BYTES), self._cluster.now_ns()
-        ended = NEVER_NS if outcome.outcome == "unknown" else answered
-        times = invoked, invoked, ended, answered
-        self._history.append(Operation(region, len(self._history), *planned, "", region, *times, *outcome))
-        teach(plan, planned, outcome)
+        planned, region = plan.next(), plan.writer
+        writer = Writer(self._history, self._cluster.now_ns, region, ITEM_BYTES, endpoint=region)
+        exchange = MemoryExchange(writer, len(self._history), [planned])
+        await perform(exchange, partial(self._send, region))
+        teach(plan, planned, exchange.outcomes[0])
+
+    async def _send(self, region: str, endpoint: int, api: str, body: bytes) -> Response:
+        status, answer = await self._calls[region](api, msgspec.json.decode(body))
+        return Response(status, {}, msgspec.json.encode(answer), keep_alive=True)
 
     def judge(self) -> list[CheckResult]:
         """Check that both regions converged on the last write of each item. Advances time."""
@@ -129,5 +134,5 @@ class SecondRegion:
             return [CheckResult(name=regions.NAME, result="failed", why="the replica never became ACTIVE")]
         read = sim.run(read_regions(self._calls, TABLE), 5 * LIMIT_S)
         agree = all(action.action != "clock-skew" for action in self._scenario.method)
-        result = regions.check(History(sorted(self._history, key=lambda op: op.invoked_ns)), read, clocks_agree=agree)
+        result = regions.check(History(self._history), read, clocks_agree=agree)
         return [result] if result.looked_at or result.findings else []

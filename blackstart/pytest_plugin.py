@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 
 if TYPE_CHECKING:
-    from blackstart.beside_moto import BesideMoto
+    from blackstart.emulators import Emulators
     from blackstart.testing import Database, Server
 
 SETTING: Final = "blackstart"
@@ -36,7 +36,7 @@ SHARED: Final = ("TESTS", "of-no-worth")
 _server = pytest.StashKey["Server"]()
 _shared = pytest.StashKey["Database"]()
 _of_module = pytest.StashKey["Database"]()
-_moto = pytest.StashKey["BesideMoto"]()
+_emulators = pytest.StashKey["Emulators"]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -63,10 +63,10 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     # The controller of pytest-xdist gets one too: it imports conftests, and with --pdb it runs the tests.
     server = early_config.stash[_server] = Server(region_port=port, topology=topology_of(early_config))
     early_config.add_cleanup(server.close)
-    database = early_config.stash[_shared] = moto_of(early_config).database = server.database(*SHARED)
+    database = early_config.stash[_shared] = emulators_of(early_config).database = server.database(*SHARED)
     database.make_default()
     if port:
-        moto_of(early_config).replace_dynamodb_local()
+        emulators_of(early_config).replace_dynamodb_local()
     for name in STRANGERS:
         os.environ.pop(name, None)
     os.environ |= environment(server.endpoint, region_of(early_config), *SHARED)
@@ -74,7 +74,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
         from blackstart.sweep.pytest_report import Summary
         from blackstart.sweep.pytest_runs import Reruns
 
-        reruns = Reruns(early_config, database, moto_of(early_config).as_sent)
+        reruns = Reruns(early_config, database, emulators_of(early_config).as_sent)
         early_config.pluginmanager.register(reruns)
         early_config.pluginmanager.register(Summary(early_config, reruns.unreported))
 
@@ -104,8 +104,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    if _moto in item.config.stash:
-        moto_of(item.config).attach()
+    if _emulators in item.config.stash:
+        emulators_of(item.config).attach()
 
 
 def topology_of(config: pytest.Config) -> str:
@@ -133,14 +133,14 @@ def region_of(config: pytest.Config) -> str:
     return os.environ.get("AWS_DEFAULT_REGION") or os.environ.get("AWS_REGION") or "us-east-1"
 
 
-def moto_of(config: pytest.Config) -> BesideMoto:
-    from blackstart.beside_moto import BesideMoto
+def emulators_of(config: pytest.Config) -> Emulators:
+    from blackstart.emulators import Emulators
 
-    if _moto not in config.stash:
+    if _emulators not in config.stash:
         patch = pytest.MonkeyPatch()
         config.add_cleanup(patch.undo)
-        config.stash[_moto] = BesideMoto(patch)
-    return config.stash[_moto]
+        config.stash[_emulators] = Emulators(patch)
+    return config.stash[_emulators]
 
 
 @pytest.fixture(scope="session")
@@ -172,10 +172,10 @@ def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) ->
         from blackstart.boto3_session import fresh_session
 
         patch.setattr("boto3.DEFAULT_SESSION", fresh_session())  # the old one has an earlier test's keys
-    moto = moto_of(config)
-    moto.attach()
-    patch.setattr(moto, "database", database)
-    patch.setattr(moto, "resets", False)
+    emulators = emulators_of(config)
+    emulators.attach()
+    patch.setattr(emulators, "database", database)
+    patch.setattr(emulators, "resets", False)
     return database
 
 
@@ -196,7 +196,7 @@ def blackstart(
     """A database for this test: empty, or as ``blackstart_module`` or an active ``mock_aws`` has it. Clients created
     during the test connect to it; with ``blackstart = on``, so do clients created earlier."""
     database = connect(pytestconfig, blackstart_server, monkeypatch)
-    start = database.snapshot() if _of_module in pytestconfig.stash or moto_of(pytestconfig).active else {}
+    start = database.snapshot() if _of_module in pytestconfig.stash or emulators_of(pytestconfig).active else {}
     if _shared in pytestconfig.stash and not start:
         database.clear()  # tests without this fixture may leave tables
     yield database

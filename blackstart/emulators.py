@@ -1,8 +1,8 @@
-"""Gives suites that were written for moto what they rely on, while moto serves their other services.
+"""Gives suites that were written for an emulator of DynamoDB what they rely on.
 
-moto ignores requests to loopback, so DynamoDB's reach the cluster. Inside ``mock_aws``, changes of tables and indexes
-are complete at once, small provisioned tables are not throttled, ``ItemCount`` is current, and tables disappear when
-moto resets its data. Suites that were written for DynamoDB Local rely on the first three everywhere.
+With moto and with DynamoDB Local, changes of tables and indexes are complete at once, small provisioned tables are not
+throttled, and ``ItemCount`` is current. With moto this holds inside ``mock_aws``, and tables disappear when it resets
+its data. It goes on serving the other services: it ignores requests to loopback, so DynamoDB's reach the cluster.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ HEADROOM: Final = 900
 """Capacity units that are added to requests and subtracted from responses. A small table still has one partition."""
 
 
-class BesideMoto:
-    """Follows ``mock_aws`` on behalf of the database that clients currently reach."""
+class Emulators:
+    """Makes the database that clients currently reach behave like the emulator that it replaces."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self.database: Database | None = None
@@ -104,7 +104,7 @@ class BesideMoto:
             if not (self.active or self._replaces_local):
                 return send(api_params)
             self._has_padded = True
-            return _call_as_moto(self.database, send, operation_name, api_params)
+            return _call_as_emulator(self.database, send, operation_name, api_params)
 
         self._patch.setattr(BaseClient, "_make_api_call", call_either)
 
@@ -124,12 +124,17 @@ class BesideMoto:
 
     def _reset(self) -> None:
         """Drop only the tables that were created under moto, which a suite may use for other services alone."""
-        if self.resets and self.database is not None and self._created & (names := set(self.database.settle())):
-            tables = self.database.snapshot() if names - self._created else {}
-            self.database.restore({name: it for name, it in tables.items() if name not in self._created})
+        if not self.resets or self.database is None:
+            return
+        names = set(self.database.settle())
+        if not names & self._created:
+            return
+        kept = names - self._created
+        tables = self.database.snapshot() if kept else {}
+        self.database.restore({name: table for name, table in tables.items() if name not in self._created})
 
 
-def _call_as_moto(database: Database, send: Callable[[Any], Any], operation: str, request: dict[str, Any]) -> Any:
+def _call_as_emulator(database: Database, send: Callable[[Any], Any], operation: str, request: dict[str, Any]) -> Any:
     if "IndexName" in request:
         database.settle()
     if operation not in (*CHANGES, "DescribeTable"):

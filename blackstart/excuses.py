@@ -125,7 +125,7 @@ class Excuse(Enum):
     )
     FINISHED_JOB = (
         "A service that exits with 0 is a job that is done, and gets no experiments.",
-        "A service that publishes a port.",
+        "A service that publishes a port, or whose output ends with a stack trace.",
     )
     POOLER = (
         "A service that answers like a data store, calls another, and has neither a store's image nor a volume, "

@@ -123,6 +123,8 @@ class Analysis:
                 self.trouble += ". A journey that sends a token needs no login"
             self.excused.append(Excuse.RATE_LIMIT.of(f"in {experiment.name}, {self.trouble}"))
             return
+        self._slow_return = ""
+        """What came back too late on a busy host, which may be the host's doing."""
         if not seen.trouble:
             self._judge_files()
             self._judge_writes()
@@ -169,6 +171,8 @@ class Analysis:
     def _missing_evidence(self) -> str:
         if any(suspect.conclusive or suspect.lasting for suspect in self.suspects):
             return ""
+        if self._slow_return:
+            return f"{self._slow_return}, but the host was busy"
         if self.experiment.writes and not (self.seen.writes or self.seen.journey):
             return "the acknowledged writes could not be checked"
         if self.seen.journey is not None and self.seen.journey.result == "unknown":
@@ -224,15 +228,17 @@ class Analysis:
         if self.experiment == RECREATE:
             cause = RECREATE.name
         if self.seen.down:
-            for name in services_to_blame(cause, self.seen.down):
-                suspect = f"down:{name}" if name == cause else f"down:{name}:after:{cause}"
-                self._suspect_lasting(suspect, f"{name} is still down", [name], f": {self.seen.down[name]}")
+            self._suspect_down(cause, self.seen.down)
             return
         last_requests = {name: route.tail for name, route in self._routes.items() if not route.is_starved()}
         if self.experiment.writes:
             # Some errors come with so many writes. Whether all requests recover is the question of the plain fault.
             last_requests = {name: tail for name, tail in last_requests.items() if len(errors_of(tail)) == len(tail)}
-        if failing := self._failing(last_requests, "at the end"):
+        failing = self._failing(last_requests, "at the end")
+        if failing and self.seen.back_late:
+            self._judge_late_return(cause)
+            return
+        if failing:
             symptom = f"requests for {shortened(list(failing))} still fail"
             self._suspect_lasting(f"recovery:{cause}", symptom, list(failing), f" ({mode(failing.values())})")
             return
@@ -245,6 +251,20 @@ class Analysis:
                 self.excused.append(Excuse.BUSY_HOST.of(f"after {self.experiment.title}, {symptom}"))
             else:
                 self._suspect_lasting(f"overload:{cause}", symptom, slow)
+
+    def _suspect_down(self, cause: str, down: Mapping[str, str]) -> None:
+        for name in services_to_blame(cause, down):
+            suspect = f"down:{name}" if name == cause else f"down:{name}:after:{cause}"
+            self._suspect_lasting(suspect, f"{name} is still down", [name], f": {down[name]}")
+
+    def _judge_late_return(self, cause: str) -> None:
+        """The last requests failed because a service was only coming back."""
+        took_s = {name: at_s - self.seen.healing_s for name, at_s in self.seen.back_late.items()}
+        if self.seen.busy_while_recovering:
+            self._slow_return = f"{shortened(list(took_s))} came back only after {max(took_s.values()):.0f} s"
+            self.excused.append(Excuse.BUSY_HOST.of(f"after {self.experiment.title}, {self._slow_return}"))
+        else:
+            self._suspect_down(cause, {name: f"it needed {took:.0f} s to come back" for name, took in took_s.items()})
 
     def _overloaded(self) -> list[str]:
         if self.experiment.writes:  # the journeys then write far more often than when their usual time was measured

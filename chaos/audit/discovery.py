@@ -36,6 +36,8 @@ from chaos.machines.docker.sharing import Inspected
 from loadgen.clients.base import Usage
 from loadgen.custom import urls
 
+LAST_LINES = 8
+"""Of a service that has ended. A job may have got over an earlier error, as while it waited for its database."""
 EPHEMERAL_PORTS = 32768
 """The first of the ports that change with every start."""
 
@@ -90,7 +92,8 @@ class Discovery:
         """Those that keep running."""
         services = {name: self._service(name, containers) for name, containers in self._sandbox.running().items()}
         for name in sorted(self._sandbox.project.services.keys() - services.keys()):
-            self.gaps.append(gaps.of_exited(name, publishes=name in wanted.services()))
+            last_lines = self._sandbox.output(name, LAST_LINES) if name in self._sandbox.containers() else ""
+            self.gaps.append(gaps.of_exited(name, last_lines, publishes=name in wanted.services()))
         if not services:
             raise Deviation("no service of the project keeps running")
         return services

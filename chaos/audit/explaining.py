@@ -120,6 +120,7 @@ REMEDIES = {
 }
 BY_SYMPTOM = {
     r"takes no jobs|does not poll": "Let the worker connect again after an error, or exit so that it is restarted.",
+    r"s to come back": "Shorten its start, or raise --recovery if that time is acceptable.",
     r"host not found in upstream": "Let the proxy look names up while it runs: in nginx, a resolver and a variable.",
     r"(?i)already running|running already|\.(pid|lock)\b.*exists": "Hold a lock that the kernel frees, as with flock, "
     "or keep the file on a tmpfs.",

@@ -11,6 +11,9 @@ from chaos.audit.model import Layout, Link, Store
 from chaos.audit.series import Experiment
 from reports.audit.result import Untested
 
+STACK_FRAME = re.compile(r'^\s+(File ".+", line \d+|at .+:\d+)', re.MULTILINE)
+"""Of Python, Node.js or Java. Some programs, such as Celery's worker, crash with the exit code 0."""
+
 
 class Gap(NamedTuple):
     """Something that the audit is for, and cannot test."""
@@ -51,6 +54,8 @@ def of_writes(name: str, store: Store, *, is_pooler: bool) -> Gap:
     why = f"{store.why_no_client}; give a --journey that writes to it"
     if not store.data:
         why = "disk faults need its data on a volume that no other container uses, with no mount below it"
+        if store.why_no_client:  # then it may only be unknown where the data is
+            why = f"{store.why_no_client}, and {why}"
     gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name))
     if store.cache:
         return gap._replace(excuse=Excuse.CACHE.of(f"lost writes of {name} are not counted"))
@@ -65,9 +70,13 @@ def are_counted(name: str, layout: Layout) -> bool:
     return layout.has_client(name) or (takes_a_journey and bool(layout.services[name].disks()))
 
 
-def of_exited(name: str, *, publishes: bool) -> Gap:
+def of_exited(name: str, last_lines: str = "", *, publishes: bool) -> Gap:
+    """The gap of a service that has exited with 0 after printing these lines."""
     if publishes:
         return Gap(name, f"{name} publishes a port, but has exited with 0")
+    if STACK_FRAME.search(last_lines):
+        last_line = last_lines.strip().splitlines()[-1]
+        return Gap(name, f"{name} has exited with 0, but seems to have crashed: {last_line[:200]}")
     why = f"{name} has exited with 0, and is taken for a job that is done"
     return Gap(name, why, excuse=Excuse.FINISHED_JOB.of(why))
 

@@ -40,7 +40,10 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     events = evidence.events
     _add_times_of_faults(seen, events)
     seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))
-    seen.busy_host = HostPressure(evidence.host).covers((seen.ended_s - TAIL_S, seen.ended_s))
+    pressure = HostPressure(evidence.host)
+    seen.busy_host = pressure.covers((seen.ended_s - TAIL_S, seen.ended_s))
+    seen.busy_while_recovering = bool(pressure.describe(seen.healing_s, seen.ended_s))
+    seen.back_late = _back_since(max(seen.healing_s, seen.ended_s - TAIL_S), game, events, layout)
     checks = {check.name: check for check in verdict.checks}
     seen.down = _services_down(game, checks[RECOVERED], events, layout)
     durability = checks["durability"]
@@ -129,6 +132,16 @@ def _requests_by_route(evidence: Evidence, redact: Callable[[str], str]) -> dict
         route = operation.key.partition("?")[0]
         by_route.setdefault(route, []).append(Request(sent_s, took_s, error))
     return by_route
+
+
+def _back_since(since_s: float, game: GameDay, events: Sequence[Event], layout: Layout) -> dict[str, float]:
+    """The services that became healthy at that time or later, each with the last time."""
+    service_of = _service_of_node(game, layout)
+    back = {}
+    for event in events:
+        if event["event"] == "node" and event["state"] == "up" and event["t"] >= since_s:
+            back[service_of[event["node"]]] = event["t"]
+    return back
 
 
 def _services_down(game: GameDay, recovered: CheckResult, events: Sequence[Event], layout: Layout) -> dict[str, str]:

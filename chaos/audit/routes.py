@@ -48,6 +48,8 @@ class Observation:
     """By route, in the order of sending."""
     down: dict[str, str] = field(default_factory=dict)
     """Why services were unhealthy at the end."""
+    back_late: dict[str, float] = field(default_factory=dict)
+    """The services that became healthy only with the last requests or after them, and when."""
     logs: dict[str, str] = field(default_factory=dict)
     """What each service has printed meanwhile."""
     is_final: bool = False
@@ -69,6 +71,9 @@ class Observation:
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
     busy_host: bool = False
+    """Whether other processes competed for the processors during the last requests."""
+    busy_while_recovering: bool = False
+    """Whether they did so at any time after the fault."""
     answers_without_load: bool = False
     """Whether the load's URLs worked once it had ended. They are asked only on a busy host."""
     is_first: bool = False

@@ -98,6 +98,8 @@ class Runner:
         self.layout = Layout({}, Traffic())
         """From discovery, on this copy or another."""
         self._waves: list[list[str]] = []
+        self.start_s = 0.0
+        """How long the copy's latest start took."""
         self.is_fresh = False
         """Whether the copy was restarted, and nothing has been played on it since."""
         self._log_files: LogFiles | None = None
@@ -107,7 +109,7 @@ class Runner:
         self.sandbox.reset(commands or {})
         startup = Startup(self.sandbox, self.layout if self.layout.services else None)
         startup.run()
-        self._waves = startup.waves
+        self._waves, self.start_s = startup.waves, startup.took_s
         return startup
 
     def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:

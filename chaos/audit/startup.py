@@ -26,6 +26,13 @@ STABLE_S = 2.0
 POLL_S = 0.25
 STARTS_MAX = 5
 COMPLETED = "service_completed_successfully"
+RECOVERY_S = 45.0
+START_MARGIN = 1.5
+
+
+def usual_recovery_s(start_s: float) -> float:
+    """How long recovery may take unless the user says so. A project that is slow to start is not down meanwhile."""
+    return float(max(RECOVERY_S, round(START_MARGIN * start_s)))
 
 
 class DoesNotStart(Deviation):
@@ -41,6 +48,8 @@ class Startup:
     def __init__(self, sandbox: Sandbox, known: Layout | None = None) -> None:
         self.waves: list[list[str]] = []
         """The services that were started together."""
+        self.took_s = 0.0
+        """From the start of the first container until all were ready."""
         self._sandbox = sandbox
         self._known = known
         self._up_at: dict[str, float] = {}
@@ -68,6 +77,7 @@ class Startup:
             if waiting or unready:
                 unready_at = time.monotonic()
             self._sandbox.sleep(POLL_S)
+        self.took_s = unready_at - min(self._up_at.values(), default=unready_at)
         self._sandbox.count_requests()
 
     def _may_start(self, name: str, containers: Mapping[str, list[Inspected]], unready: set[str]) -> bool:

@@ -190,6 +190,6 @@ def _fullest_place(files: Sequence[File]) -> str:
     """The volume or directory to which a store has written most; empty if there is none."""
     sizes: Counter[str] = Counter()
     for file in files:
-        if file.is_data:
+        if file.is_data and file.size:  # every container has an empty /.dockerenv
             sizes[file.place or str(PurePosixPath(file.path).parent)] += file.size
     return max(sizes, key=sizes.__getitem__, default="")

@@ -20,7 +20,6 @@ from chaos.audit.series import refuse_inconceivable
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
-    RECOVERY_S,
     TIMEOUT_S,
     FollowLinks,
     GenerateWrites,
@@ -64,7 +63,9 @@ def audit(
         Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings and gaps, one a line.")
     ] = None,
     timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
-    recovery: Annotated[str, typer.Option(help="How long recovery may take.")] = f"{RECOVERY_S:g}s",
+    recovery: Annotated[
+        str | None, typer.Option(help="How long recovery may take: 45s, or half as long again as the project's start.")
+    ] = None,
     budget: Annotated[
         str | None, typer.Option(help="Play only the most valuable experiments that fit, such as 5m.")
     ] = None,
@@ -125,9 +126,10 @@ def _left_out(subject: Subject) -> list[Untested]:
     return skipped + [Untested(f"untested:{unsafe.id}", unsafe.why) for unsafe in subject.left_out]
 
 
-def _limits(timeout: str, recovery: str, budget: str | None, copies: int | None) -> Limits:
+def _limits(timeout: str, recovery: str | None, budget: str | None, copies: int | None) -> Limits:
     budget_s = _seconds("--budget", budget, 10, 86400) if budget else math.inf
-    return Limits(_seconds("--timeout", timeout, 2, 120), _seconds("--recovery", recovery, 5, 3600), budget_s, copies)
+    recovery_s = None if recovery is None else _seconds("--recovery", recovery, 5, 3600)
+    return Limits(_seconds("--timeout", timeout, 2, 120), recovery_s, budget_s, copies)
 
 
 def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys: Journeys) -> str:

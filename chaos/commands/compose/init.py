@@ -10,10 +10,10 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.audit import scaffold
+from chaos.audit.startup import usual_recovery_s
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
-    RECOVERY_S,
     TIMEOUT_S,
     FollowLinks,
     GenerateWrites,
@@ -61,7 +61,8 @@ def init(
         tempfile.TemporaryDirectory() as scratch,
         subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
     ):
-        texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, RECOVERY_S))
+        recovery_s = usual_recovery_s(runner.start_s)
+        texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, recovery_s))
     targets, playbook, *_ = write_new(texts, out)
     for gap in (*left_out, *discovery.gaps):
         typer.echo(f"note: {gap.why}", err=True)

@@ -32,7 +32,7 @@ from chaos.commands.terminal import console
 from chaos.engine.stop import StopRequest
 from chaos.nemesis.lockout import refuse_if_locked
 
-TIMEOUT_S, RECOVERY_S = 10.0, 45.0
+TIMEOUT_S = 10.0
 REPEAT_S = 20.0
 
 Urls = Annotated[
@@ -63,7 +63,7 @@ Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate 
 
 class Limits(NamedTuple):
     timeout_s: float
-    recovery_s: float
+    recovery_s: float | None
     budget_s: float
     copies: int | None
     requires_alerts: bool = False

@@ -16,6 +16,7 @@ from chaos.audit.discovery import BaselineFails, Discovery
 from chaos.audit.model import Traffic
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment, refuse_unmatched, selected, series
+from chaos.audit.startup import RECOVERY_S, usual_recovery_s
 from chaos.audit.turns import Turns
 from chaos.commands.compose import show
 from chaos.commands.compose.options import Limits, Subject
@@ -90,9 +91,12 @@ def _play(
     subject: Subject, runner: Runner, experiments: Sequence[Experiment], result: Audit, limits: Limits, deadline: float
 ) -> None:
     queue, count = queue_of(experiments, runner, deadline), limits.copies or 1
+    recovery_s = limits.recovery_s or usual_recovery_s(runner.start_s)
+    if limits.recovery_s is None and recovery_s > RECOVERY_S:
+        runner.sandbox.say(f"the copy took {runner.start_s:.0f} s to start, so recovery may take {recovery_s:.0f} s")
 
     def new_auditor(runner: Runner, turns: Turns) -> Auditor:
-        auditor = Auditor(runner, result, limits.recovery_s, lambda finding: show.finding(finding, console()), turns)
+        auditor = Auditor(runner, result, recovery_s, lambda finding: show.finding(finding, console()), turns)
         auditor.requires_alerts = limits.requires_alerts
         return auditor
 

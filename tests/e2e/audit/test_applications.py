@@ -170,6 +170,13 @@ def test_the_url_of_a_health_check_reaches_the_store_and_is_alone_in_its_finding
     assert (code, found["hang:redis"]["affected"]) == (1, ["GET /ready"])
 
 
+def test_a_service_that_is_slow_to_start_is_not_down_meanwhile(project):
+    web = notes() | {"command": "sh -c 'sleep 50; exec python3 -u /notes.py'"}
+    code, found, result = audit(project, "--only=crash:web", web=web)
+    assert (code, found) == (0, {})
+    assert result["experiments"][0]["recovery_s"] > 45
+
+
 def test_a_baseline_that_fails_is_explained_in_the_summary(project):
     (project.folder / "locustfile.py").write_text("""from locust import HttpUser, constant, task
 class Writer(HttpUser):

@@ -14,6 +14,7 @@ from chaos.audit.explaining import usual_shapes
 from chaos.audit.model import Traffic
 from chaos.audit.routes import Request
 from chaos.audit.series import Experiment
+from chaos.audit.startup import usual_recovery_s
 from chaos.systems.external import file
 from loadgen.clients.base import Login
 from reports.audit.render import notes, publish
@@ -21,6 +22,7 @@ from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 
 NOT_CONNECTED = (10.0, "TimeoutError: timed out")
+BACK_LATE_ON_A_BUSY_HOST = seen(ERROR, ERROR, back_late={"db": 90}, busy_while_recovering=True)
 SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3 else OK)) for at in range(72)]})
 
 
@@ -39,6 +41,8 @@ SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3
         (CRASH, seen(ERROR, ERROR), "errors", ["recovery:db"]),
         (CRASH, seen(ERROR, SLOW), "errors", ["overload:db"]),
         (CRASH, seen(ERROR, ERROR, down={"client": "it is not running"}), "errors", ["down:client:after:db"]),
+        (CRASH, seen(ERROR, ERROR, back_late={"db": 90}), "errors", ["down:db"]),
+        (CRASH, seen(ERROR, back_late={"db": 90}), "errors", []),
         (CRASH, seen(down={"client": "unhealthy", "db": "unhealthy"}), "unaffected", ["down:db"]),
     ],
 )
@@ -81,6 +85,12 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (CRASH, [seen(ERROR, NOT_CONNECTED, busy_host=True, answers_without_load=True)] * 3, "invalid"),
         (CRASH, [seen(ERROR, ERROR, busy_host=True, answers_without_load=True)], "failed"),
         (CUT_POWER, [seen()] * 3, "invalid"),
+        # A slow return is the project's own only on a quiet host. One that never comes is so on any.
+        (CRASH, [seen(ERROR, ERROR, back_late={"db": 90})], "failed"),
+        (CRASH, [BACK_LATE_ON_A_BUSY_HOST] * 3, "invalid"),
+        (CRASH, [BACK_LATE_ON_A_BUSY_HOST, seen(ERROR)], "passed"),
+        (CRASH, [seen(ERROR, ERROR, busy_while_recovering=True)], "failed"),
+        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, down={"client": "unhealthy"})], "failed"),
     ],
 )
 def test_a_suspect_is_played_again(experiment, evidence, verdict):
@@ -93,6 +103,11 @@ def test_a_play_without_a_steady_state_says_how_the_load_failed():
     assert "HTTP 200 instead of 302). A journey that sends a token" in Analysis(CRASH, LAYOUT, evidence, 10, 60).trouble
     evidence = seen(ERROR, ERROR, trouble="there was no steady state")
     assert Analysis(CRASH, LAYOUT, evidence, 10, 60).trouble.endswith(f"commonest error: {ERROR[1]})")
+
+
+@pytest.mark.parametrize(("start_s", "recovery_s"), [(3, 45), (30, 45), (80, 120)])
+def test_a_project_that_is_slow_to_start_has_longer_to_recover(start_s, recovery_s):
+    assert usual_recovery_s(start_s) == recovery_s
 
 
 def test_only_new_findings_fail():

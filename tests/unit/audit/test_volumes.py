@@ -32,9 +32,10 @@ def survey(monkeypatch, tmp_path):
         )
 
         def as_files(paths):
-            return [
+            files = [
                 File(path, place if path.startswith(place) else "", len(path), path.endswith(".db")) for path in paths
             ]
+            return [file._replace(size=0) if file.path == "/.dockerenv" else file for file in files]
 
         monkeypatch.setattr(volumes, "written_files", lambda *_: as_files(written))
         monkeypatch.setattr(volumes, "databases_in", lambda *_: as_files(found))
@@ -83,6 +84,7 @@ def test_a_job_that_has_finished_does_not_keep_a_volume_from_losing_power(survey
     [
         (["/app/site.db", "/tmp/browser/cookies.db", "/state/a.db"], None, {"web": ["/app/site.db"]}),
         (["/data/db/collection"], Store("other", False), {"web": ["/data/db"]}),
+        (["/.dockerenv"], Store("other", False), {}),
         (["/state/a", "/etc/certificates/that-are-larger"], Store("other", False), {}),
     ],
 )

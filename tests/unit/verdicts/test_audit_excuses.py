@@ -231,6 +231,15 @@ def test_a_service_that_publishes_a_port_is_no_job():
     assert gaps.of_exited("web", publishes=True).as_untested(()).blocks
 
 
+@pytest.mark.excuse("finished-job")
+def test_a_worker_that_crashes_with_the_exit_code_0_is_no_job():
+    assert not gaps.of_exited("migrate", "applied 0003_error_log\n", publishes=False).as_untested(()).blocks
+    output = 'Traceback (most recent call last):\n  File "worker.py", line 1\nImportError: no module\n'
+    crashed = gaps.of_exited("worker", output, publishes=False).as_untested(())
+    assert crashed.blocks
+    assert crashed.why.endswith("seems to have crashed: ImportError: no module")
+
+
 def test_a_store_that_the_load_does_not_reach_is_untested_unless_the_user_left_it_out():
     idle = replace(LAYOUT, links={("client", "db"): 0.0, ("client", "redis"): 5.0})
     (undeclared,) = gaps.of_load(idle, [])

@@ -168,6 +168,14 @@ class Analysis:
     def _can_hang(self, route: str) -> bool:
         return can_hang(self.experiment, self._layout, route)
 
+    @property
+    def unchecked_writes(self) -> str:
+        """Why the journeys' writes could not be judged; empty if they were, or if what stays broken explains it."""
+        journey = self.seen.journey
+        if journey is None or journey.result != "unknown" or any(suspect.lasting for suspect in self.suspects):
+            return ""
+        return f"the journey's writes could not be checked: {journey.why}"
+
     def _missing_evidence(self) -> str:
         if any(suspect.conclusive or suspect.lasting for suspect in self.suspects):
             return ""
@@ -175,8 +183,8 @@ class Analysis:
             return f"{self._slow_return}, but the host was busy"
         if self.experiment.writes and not (self.seen.writes or self.seen.journey):
             return "the acknowledged writes could not be checked"
-        if self.seen.journey is not None and self.seen.journey.result == "unknown":
-            return f"the journey's writes could not be checked: {self.seen.journey.why}"
+        if why := self.unchecked_writes:
+            return why
         routes = self._routes.values()
         if routes and not any(route.during for route in routes):
             return "no request was sent during the fault"

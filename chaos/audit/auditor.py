@@ -17,7 +17,7 @@ from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import FACTS, Record, records_of
+from chaos.audit.sightings import FACTS, Record, records_of, unchecked_writes
 from chaos.audit.turns import Turns
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -79,6 +79,10 @@ class Auditor:
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
                 plays += self._replay(plays, [record.best.suspect for record in unsettled])
+            if self._turns.has_time() and (why := unchecked_writes(plays)):
+                self._runner.sandbox.say(f"playing {experiment.name} again: {why}")
+                self._damaged = True  # as after a limit on logins
+                plays += self._play(experiment, self._first_wait_s(experiment))
         finally:
             with self._turns.result:
                 outcome, new = self._findings.settle(plays)

@@ -71,3 +71,9 @@ def records_of(plays: Sequence[Analysis]) -> list[Record]:
         if not play.trouble:
             ids += [suspect.id for suspect in play.suspects]
     return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]
+
+
+def unchecked_writes(plays: Sequence[Analysis]) -> str:
+    """Why none of the plays that have shown something else could judge the journeys' writes; empty if one could."""
+    reasons = [play.unchecked_writes for play in plays if not play.trouble]
+    return reasons[-1] if reasons and all(reasons) else ""

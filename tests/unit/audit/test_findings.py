@@ -19,6 +19,8 @@ from chaos.systems.external import file
 from loadgen.clients.base import Login
 from reports.audit.render import notes, publish
 from reports.audit.result import Writes
+from reports.checkers.workloads.journey import FATES
+from reports.rundir import CheckResult
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 
 NOT_CONNECTED = (10.0, "TimeoutError: timed out")
@@ -108,6 +110,16 @@ def test_a_play_without_a_steady_state_says_how_the_load_failed():
 @pytest.mark.parametrize(("start_s", "recovery_s"), [(3, 45), (30, 45), (80, 120)])
 def test_a_project_that_is_slow_to_start_has_longer_to_recover(start_s, recovery_s):
     assert usual_recovery_s(start_s) == recovery_s
+
+
+@pytest.mark.parametrize(("last", "code"), [("ok", 0), ("unknown", 3)])
+def test_a_hang_does_not_hide_that_the_writes_were_not_checked(last, code):
+    def hangs(writes):
+        counts = dict.fromkeys(FATES, 0)
+        return seen(HANG, journey=CheckResult(name="journey", result=writes, why="no login", counts=counts))
+
+    result = audited(PAUSE, hangs("unknown"), hangs("unknown"), hangs(last), accepted=["hang:db"])
+    assert (result.exit_code, [finding.id for finding in result.findings]) == (code, ["hang:db"])
 
 
 def test_only_new_findings_fail():

@@ -14,7 +14,7 @@ from chaos.audit import playbooks, scaffold
 from chaos.audit.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.data.integrity import Unchecked, check
 from chaos.audit.data.stores import identify
-from chaos.audit.model import Service, Volume
+from chaos.audit.model import Service, Store, Volume
 from chaos.audit.routes import Observation
 from chaos.audit.series import RECREATE, Experiment, selected, series
 from chaos.machines.agent.targetops.volumes import written_files
@@ -87,6 +87,14 @@ def test_the_first_sentence_says_what_was_proved():
     kept = seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=50, counts={"lost": 0}))
     result = audited(POWER_OFF._replace(writes=True), *[kept] * CUTS_UNDER_JOURNEYS, layout=WITH_FILES)
     assert "150 writes of the journeys outlasted 3 power cuts of client" in result.headline
+
+
+@pytest.mark.parametrize(("write_rate", "cuts"), [(50, 3), (8, 10), (2, 15)])
+def test_a_store_under_slow_journeys_loses_power_more_often(write_rate, cuts):
+    services = {**LAYOUT.services, "db": Service(store=Store("other", False, "/data"))}
+    layout = replace(LAYOUT, services=services, write_rate=write_rate)
+    kept = seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=10, counts={"lost": 0}))
+    assert f"outlasted {cuts} power cuts of db" in audited(CUT_POWER, *[kept] * cuts, layout=layout).headline
 
 
 @pytest.fixture

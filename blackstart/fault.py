@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, Literal, TypeVar
 
@@ -46,6 +46,8 @@ class Spec:
     """Groups that already have a damaged replica."""
     harm: Disturbance | None = None
     """What the blast-radius guard counts while the fault is active."""
+    cue: Callable[[], None] | None = None
+    """Waits briefly for the best instant. The nemesis calls it after all preparations, just before the change."""
 
 
 class FaultDescription(ABC, Generic[OptionsT]):

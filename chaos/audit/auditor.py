@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Callable, Sequence
 
@@ -27,9 +26,7 @@ SHORT_WAIT_S = 10.0
 CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
-"""For data of which it is not known how it is synced."""
-STORE_WRITES_A_SECOND, STORE_CUTS_MAX = 80, 15
-"""A store may sync ten times a second, as MongoDB does. It is cut until the journeys' rates add up to this."""
+"""For files: what a program does not sync, the kernel keeps in memory for many seconds."""
 TIMED = ("overload", "late")
 """The kinds of finding that a neighbour can cause even if it leaves some processor time."""
 OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
@@ -127,13 +124,8 @@ class Auditor:
             return len(plays) < CUTS_MAX
         if not experiment.writes or experiment.uses_client(self._layout):
             return False
-        return len(plays) < self._cuts_under_journeys(experiment)
-
-    def _cuts_under_journeys(self, experiment: Experiment) -> int:
-        if self._layout.store_of(experiment.service) is None:
-            return CUTS_UNDER_JOURNEYS  # the kernel keeps what a program has not synced for many seconds
-        cuts = math.ceil(STORE_WRITES_A_SECOND / self._layout.write_rate)
-        return min(max(cuts, CUTS_UNDER_JOURNEYS), STORE_CUTS_MAX)
+        is_a_store = self._layout.store_of(experiment.service) is not None
+        return len(plays) < (CUTS_MAX if is_a_store else CUTS_UNDER_JOURNEYS)
 
     def _loss_of(self, experiment: Experiment) -> Finding | None:
         return next((found for found in self._result.findings if found.id == f"loss:{experiment.service}"), None)

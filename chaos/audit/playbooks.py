@@ -203,6 +203,9 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
     if experiment.caller:
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
+    if experiment.fault == "power-off" and layout.traffic.journeys and not experiment.uses_client(layout):
+        # Journeys write too seldom for chance to put a write between two syncs of a store.
+        action["when"] = {"event": "acknowledgement", "within": BRIEF_S, "otherwise": "inject"}
     targets, method = {"victim": target}, [action]
     if disk is not None and disk.sharers and experiment.fault == "power-off":
         # They are on one machine, or they could not share a volume.

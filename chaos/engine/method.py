@@ -8,8 +8,9 @@ not, because booting a zone takes seconds and must not delay the next action.
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Generator, Mapping, Sequence
-from functools import reduce
+from functools import partial, reduce
 from typing import Any, NamedTuple
 
 from blackstart.capabilities import Damage
@@ -35,6 +36,7 @@ from reports.rundir.events import Emit
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
 MOMENT_POLL_S = 0.05
+CUE_POLL_S, CUE_WAIT_S = 0.001, 2.0
 ATTEMPTS_MAX = 4
 
 
@@ -303,7 +305,18 @@ class Method:
         groups = tuple(self.watch.view.group_views())
         seed = f"{self.plan.seed}/{action.kind}/{action.number}/{attempt}"
         avoid = hurt_groups(self.ledger, groups)
-        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm)
+        moment, cue = moment_of(self.playbook.method[action.number]), None
+        if moment is not None and moment.event == "acknowledgement":
+            cue = partial(self._await_again, moment)
+        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm, cue)
+
+    def _await_again(self, moment: Moment) -> None:
+        """Preparing a fault takes tenths of a second, in which a store syncs. So it strikes at the next such moment."""
+        assert self.watch_for is not None
+        has_come = self.watch_for(moment)
+        limit_s = time.monotonic() + CUE_WAIT_S
+        while not has_come() and time.monotonic() < limit_s:
+            time.sleep(CUE_POLL_S)
 
     def _guard(self, action: Planned, total: Disturbance) -> None:
         """Check the combined impact of faults against the allowed blast radius, using live group membership."""

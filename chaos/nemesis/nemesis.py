@@ -16,7 +16,7 @@ from typing import Protocol
 import msgspec
 
 from blackstart.capabilities import Disk
-from blackstart.change import Effect, Lease, least_confirmed
+from blackstart.change import Change, Effect, Lease, least_confirmed
 from blackstart.errors import FaultRefused, PlatformError, TargetChanged
 from blackstart.fault import Spec
 from blackstart.machine import Machine
@@ -170,6 +170,8 @@ class PreparedFault:
         self._processes = {node: self._machine.process(node) for node in spec.targets if node in self._machine.nodes}
         self._ends: Sequence[str] = spec.targets if fault.ends_process else ()
         self._change = fault.prepare(self._machine, spec, lease)
+        if spec.cue is not None:
+            self._change = Change(spec.cue).then(self._change)
         if self._ends and not fault.replaces:
             self._change = self._machine.keep_down(self._ends, remount=fault.breaks_disk).then(self._change)
         self._applied = False

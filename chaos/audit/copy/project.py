@@ -150,7 +150,10 @@ def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str
     argv = [*compose_command(), *options, "config"]
     done = subprocess.run(argv, cwd=directory, capture_output=True, text=True, errors="replace")
     if done.returncode:
-        raise InputError("Compose cannot read the project", hint="\n".join(done.stderr.strip().splitlines()[-8:]))
+        hint = done.stderr.strip().splitlines()[-8:]
+        if is_compose_1():
+            hint.append("This is Compose 1, which refuses newer keys. If the file is right, install Compose 2.")
+        raise InputError("Compose cannot read the project", hint="\n".join(hint))
     document = read_output(done.stdout)
     _refuse_unknown_profiles(document, profiles)
     name = document.get("name") or _setting("COMPOSE_PROJECT_NAME", directory) or directory.resolve().name

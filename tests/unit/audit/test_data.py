@@ -89,12 +89,13 @@ def test_the_first_sentence_says_what_was_proved():
     assert "150 writes of the journeys outlasted 3 power cuts of client" in result.headline
 
 
-@pytest.mark.parametrize(("write_rate", "cuts"), [(50, 3), (8, 10), (2, 15)])
-def test_a_store_under_slow_journeys_loses_power_more_often(write_rate, cuts):
+def test_a_store_under_journeys_loses_power_six_times_and_just_after_a_write():
     services = {**LAYOUT.services, "db": Service(store=Store("other", False, "/data"))}
-    layout = replace(LAYOUT, services=services, write_rate=write_rate)
+    layout = replace(LAYOUT, services=services, traffic=replace(LAYOUT.traffic, journeys={"notes.yaml": ""}))
     kept = seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=10, counts={"lost": 0}))
-    assert f"outlasted {cuts} power cuts of db" in audited(CUT_POWER, *[kept] * cuts, layout=layout).headline
+    assert "outlasted 6 power cuts of db" in audited(CUT_POWER, *[kept] * 6, layout=layout).headline
+    (action,) = playbooks.playbook(CUT_POWER, layout, 10, 45)["method"]
+    assert action["when"]["event"] == "acknowledgement"
 
 
 @pytest.fixture

@@ -211,3 +211,21 @@ def test_acknowledged_writes_are_counted_while_the_history_grows(tmp_path):
         (tmp_path / "a.log").write_bytes(data[:size])
         counts.append(follower.count())
     assert (counts == sorted(counts), set(counts)) == (True, {0, 1, 2})
+
+
+def test_a_fault_waits_for_its_cue_after_its_undo_is_safe_and_before_it_changes_anything(tmp_path):
+    machine, at_the_cue = PaperMachine(tmp_path), []
+
+    def cue():
+        at_the_cue.append((set(machine.down), len(Journal(tmp_path).entries())))
+
+    inject(machine, "restart", Spec("x", ("a",), {}, cue=cue))
+    assert (at_the_cue, machine.down) == ([(set(), 1)], {"a"})
+
+
+@pytest.mark.parametrize(("event", "has_a_cue"), [("acknowledgement", True), ("election", False)])
+def test_only_a_moment_that_soon_comes_again_is_a_cue(monkeypatch, event, has_a_cue):
+    specs, prepare = [], Switches.prepare
+    monkeypatch.setattr(Switches, "prepare", lambda *given: specs.append(given[-1]) or prepare(*given))
+    played(f"name: x, targets: a, for: 2s, when: {event}", moment_at_s=1)
+    assert [spec.cue is not None for spec in specs] == [has_a_cue]

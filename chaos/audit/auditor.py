@@ -26,7 +26,7 @@ SHORT_WAIT_S = 10.0
 CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
-"""For files: what a program does not sync, the kernel keeps in memory for many seconds."""
+"""For data of which it is not known how it is synced."""
 TIMED = ("overload", "late")
 """The kinds of finding that a neighbour can cause even if it leaves some processor time."""
 OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
@@ -74,7 +74,7 @@ class Auditor:
                     why = f"--budget has ended before {experiment.name} was played often enough to show a rare loss"
                     plays[-1].untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
                     break
-                plays += self._play(experiment, self._recovery_s)
+                plays += self._cut_again(experiment)
             while self._turns.has_time() and (unsettled := self._unsettled(plays)):
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
@@ -122,10 +122,20 @@ class Auditor:
             return False
         if unsafe_settings(experiment, self._layout):
             return len(plays) < CUTS_MAX
-        if not experiment.writes or experiment.uses_client(self._layout):
-            return False
-        is_a_store = self._layout.store_of(experiment.service) is not None
-        return len(plays) < (CUTS_MAX if is_a_store else CUTS_UNDER_JOURNEYS)
+        return self._is_under_journeys(experiment) and len(plays) < CUTS_UNDER_JOURNEYS
+
+    def _is_under_journeys(self, experiment: Experiment) -> bool:
+        return experiment.writes and not experiment.uses_client(self._layout)
+
+    def _cut_again(self, experiment: Experiment) -> list[Analysis]:
+        """A store may sync ten times a second, which is sooner than most applications answer. So it gets a slow disk,
+        where the host can make one."""
+        if self._is_under_journeys(experiment) and self._layout.store_of(experiment.service) is not None:
+            plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s, AFTER_S)
+            if not plays[-1].trouble:
+                return plays
+            self._runner.sandbox.say(f"playing {experiment.name} without a slow disk: {plays[-1].trouble}")
+        return self._play(experiment, self._recovery_s)
 
     def _loss_of(self, experiment: Experiment) -> Finding | None:
         return next((found for found in self._result.findings if found.id == f"loss:{experiment.service}"), None)

@@ -9,7 +9,7 @@ from statistics import fmean
 from msgspec.structs import replace
 
 from chaos.audit.model import Layout, role_of
-from chaos.audit.playbooks import WRITABLE
+from chaos.audit.playbooks import SLOWING, WRITABLE
 from chaos.audit.routes import STUCK_S, TAIL_S, Observation, Request, Route
 from chaos.engine.game import GameDay
 from chaos.systems.external.aftermath import RECOVERED
@@ -107,7 +107,7 @@ def _why_it_proves_nothing(game: GameDay, verdict: Verdict, evidence: Evidence) 
     if game.stop.requested:
         return game.stop.reason or "the game day was stopped"
     for fault in verdict.faults:
-        if fault.effect != "confirmed":
+        if fault.effect != "confirmed" and fault.name != SLOWING:
             return f"the fault is {fault.effect}: {fault.detail}"
     if evidence.history.problems:
         return "the history of the load is damaged"

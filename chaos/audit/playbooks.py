@@ -19,6 +19,8 @@ from chaos.systems.external.file import NO_DATA
 from loadgen.distributions import KEYS_MAX
 
 PROJECT_VARIABLE = "BLACKSTART_PROJECT"
+SLOWING = "slowing"
+"""The action that slows a disk before a power cut. That cut ends it before it can be confirmed."""
 BRIEF_S, BEFORE_S, AFTER_S, BASELINE_S = 3.0, 2.5, 3.0, 6.0
 DELAY_S = 0.3
 STOP_S, TIER_S = 11.0, 7.0
@@ -211,6 +213,9 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         # They are on one machine, or they could not share a volume.
         users = dict.fromkeys((experiment.service, *disk.sharers))
         targets["victim"] = {"select": [f"role={role_of(name)}" for name in users]}
+    if experiment.slow_disk:
+        action["at"] = BEFORE_S
+        method.insert(0, _action(SLOWING, "slow-disk", "victim") | {"for": BEFORE_S + BRIEF_S, "with": {"lag": 0.4}})
     if experiment.restarts:
         method.append(_action("restart", "restart", "victim") | {"at": action["for"] + BRIEF_S, "for": 1.0})
     return targets, method

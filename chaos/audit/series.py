@@ -48,6 +48,9 @@ class Experiment(NamedTuple):
     """Whether the service is restarted after the fault, which shows files that were left half written."""
     alerts: bool = False
     """Whether it lasts until the project's own alerts can have seen it, and only grades these."""
+    slow_disk: bool = False
+    """Whether the disk becomes slow before the power fails. A store that acknowledges writes before it has synced them
+    then has many of them, and a safe one only waits."""
 
     @property
     def name(self) -> str:
@@ -66,6 +69,8 @@ class Experiment(NamedTuple):
         title = TITLES[self.fault].format(service=self.service, caller=self.caller)
         if self.volume:
             title += f" ({self.volume})"
+        if self.slow_disk:
+            title += " while its disk is slow"
         if self.restarts:
             title += " and it is then restarted"
         return title

@@ -22,7 +22,7 @@ from chaos.systems.external import file
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from reports.rundir import CheckResult
-from tests.helpers.in_process.audits import CUT_POWER, ERROR, LAYOUT, audited, seen
+from tests.helpers.in_process.audits import CUT_POWER, ERROR, LAYOUT, audit_of, audited, seen
 
 VOLUMES = (Volume("/data", ("worker",), ("/data/app.db",)), Volume("/var/log", has_data=False))
 WITH_FILES = replace(
@@ -89,13 +89,26 @@ def test_the_first_sentence_says_what_was_proved():
     assert "150 writes of the journeys outlasted 3 power cuts of client" in result.headline
 
 
-def test_a_store_under_journeys_loses_power_six_times_and_just_after_a_write():
+@pytest.mark.parametrize(
+    ("can_be_slowed", "slowed"), [(True, [False, True, True]), (False, [False, True, False, True, False])]
+)
+def test_a_store_under_journeys_loses_power_just_after_a_write_and_with_a_slow_disk(can_be_slowed, slowed):
     services = {**LAYOUT.services, "db": Service(store=Store("other", False, "/data"))}
     layout = replace(LAYOUT, services=services, traffic=replace(LAYOUT.traffic, journeys={"notes.yaml": ""}))
-    kept = seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=10, counts={"lost": 0}))
-    assert "outlasted 6 power cuts of db" in audited(CUT_POWER, *[kept] * 6, layout=layout).headline
-    (action,) = playbooks.playbook(CUT_POWER, layout, 10, 45)["method"]
-    assert action["when"]["event"] == "acknowledgement"
+    played = []
+
+    def play(experiment, *_):
+        played.append(experiment)
+        if experiment.slow_disk and not can_be_slowed:
+            return Observation(trouble="no io controller")
+        return seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=10, counts={"lost": 0}))
+
+    result = audit_of(CUT_POWER, play, layout=layout)
+    assert (result.verdict, "outlasted 3 power cuts of db" in result.headline) == ("passed", True)
+    assert [experiment.slow_disk for experiment in played] == slowed
+    slowing, cut = playbooks.playbook(played[1], layout, 10, 45)["method"]
+    assert (slowing["action"], cut["when"]["event"]) == ("slow-disk", "acknowledgement")
+    assert 0 < cut["at"] < slowing["for"]
 
 
 @pytest.fixture

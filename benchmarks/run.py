@@ -33,9 +33,8 @@ from benchmarks import (
 from benchmarks.cell import closed_loop, say, spoken
 from benchmarks.checkers import checking, large_histories
 from benchmarks.cpu import cpu_s, resident_mb
-from benchmarks.releases import Release
 from benchmarks.subjects import goals
-from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
+from benchmarks.targets import Blackstart, Etcd, Moto, Release, Running, Target
 from cluster.runtime import RuntimeFailed
 from loadgen.table import Admin
 

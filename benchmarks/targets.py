@@ -1,10 +1,11 @@
-"""What is compared: our cluster, moto server and etcd, each started for the benchmark and removed after it.
+"""What is compared: our cluster, its earlier releases, moto server and etcd, each started for the occasion.
 
 A target says why it cannot be had (:meth:`Target.missing`) rather than vanish from the table.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import socket
@@ -25,6 +26,10 @@ from loadgen.table import Admin, ensure_table
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster, Runtime
 
+ROOT = Path(__file__).resolve().parents[1]
+LATEST = "ea3fb3e"
+RELEASE_COMMAND = (sys.executable, "-m", "chaos.cli")
+"""Every release has it."""
 START_LIMIT_S = 60.0
 OWN_DISK_BYTES = 1 << 30
 
@@ -260,3 +265,33 @@ class Blackstart:
                 {"up_s": up_s, "serving_s": serving_s, "kind": cluster.kind, "nodes": len(cluster.nodes)},
                 cluster,
             )
+
+
+@contextmanager
+def checkout_of(commit: str) -> Iterator[Path]:
+    """A temporary directory with the files of a commit."""
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, capture_output=True).stdout
+    with tempfile.TemporaryDirectory(prefix="blackstart-release-") as directory:
+        os.chmod(directory, 0o755)  # nodes do not run as root
+        subprocess.run(["tar", "--extract"], input=archive, cwd=directory, check=True)
+        yield Path(directory)
+
+
+class Release(Blackstart):
+    """Our cluster as an earlier commit starts and runs it."""
+
+    def __init__(self, commit: str, kind: str | None, topology: str = "small", partitions: int | None = None) -> None:
+        super().__init__(kind, topology, partitions)
+        self.name = commit
+
+    @contextmanager
+    def started(self, kind: Runtime) -> Iterator[Cluster]:
+        from cluster import runtime
+
+        with checkout_of(self.name) as code:
+            up = [*RELEASE_COMMAND, "cluster", "up", f"--runtime={kind.kind}", f"--topology={self.topology}", "--json"]
+            made = json.loads(subprocess.check_output(up, cwd=code, env=os.environ | {"PYTHONPATH": str(code)}))
+            try:
+                yield runtime.attach(made["cluster"])
+            finally:
+                runtime.remove(made["cluster"])

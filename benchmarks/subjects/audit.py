@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks.releases import LATEST, ROOT, checkout_of
+from benchmarks.targets import LATEST, ROOT, checkout_of
 
 SHOPS = {"flawed": ["compose.yaml"], "repaired": ["compose.yaml", "repaired.yaml"]}
 COMMON = "crash,pause,restart,slow,cut,reset,power-off,disk-full,restart-all"

@@ -19,8 +19,7 @@ from typing import Any
 
 from benchmarks.cell import closed_loop, say
 from benchmarks.cpu import IDLE, spent_s
-from benchmarks.releases import LATEST, ROOT, Release
-from benchmarks.targets import Blackstart, Etcd, Running, Target
+from benchmarks.targets import LATEST, ROOT, Blackstart, Etcd, Release, Running, Target
 from cluster.runtime.control import Control
 from loadgen.stats import percentile_ms
 

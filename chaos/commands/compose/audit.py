@@ -26,6 +26,7 @@ from chaos.commands.compose.options import (
     Limits,
     Locustfile,
     OpenApi,
+    Recovery,
     Subject,
     Urls,
     split,
@@ -63,9 +64,7 @@ def audit(
         Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings and gaps, one a line.")
     ] = None,
     timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
-    recovery: Annotated[
-        str | None, typer.Option(help="How long recovery may take: 45s, or half as long again as the project's start.")
-    ] = None,
+    recovery: Recovery = None,
     budget: Annotated[
         str | None, typer.Option(help="Play only the most valuable experiments that fit, such as 5m.")
     ] = None,

@@ -59,6 +59,9 @@ FollowLinks = Annotated[
     ),
 ]
 Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate the load with Locust.")]
+Recovery = Annotated[
+    str | None, typer.Option(help="How long recovery may take: 45s, or half as long again as the project's start.")
+]
 
 
 class Limits(NamedTuple):

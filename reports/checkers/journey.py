@@ -57,6 +57,7 @@ class Tally:
     cases: list[Case] = field(default_factory=list)
     doubts: Counter[str] = field(default_factory=Counter)
     last_error: str = ""
+    last_error_ns: int = 0
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
@@ -132,8 +133,8 @@ def _add(tally: Tally, write: Operation, terms: Mapping[str, Any], operations: S
     tally.has_list |= terms.get("listed", False)
     tally.was_listed |= any(call.f == "list" and call.outcome == "ok" for call in calls)
     for operation in operations:
-        if operation.error and operation is not write:
-            tally.last_error = operation.error
+        if operation.error and operation is not write and operation.invoked_ns >= tally.last_error_ns:
+            tally.last_error, tally.last_error_ns = operation.error, operation.invoked_ns
     try:
         anomalies = Journeys.check(calls, Model(EXACTLY_ONCE))
     except Undecided as why:

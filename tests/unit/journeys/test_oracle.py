@@ -5,6 +5,7 @@ import random
 from collections import Counter
 
 import pytest
+from msgspec.structs import replace
 
 from blackstart.history import NEVER_NS, Call, Undecided
 from reports.checkers import journey as run_check
@@ -95,6 +96,14 @@ def test_each_finding_has_its_request_its_time_and_its_fault():
         ("duplicated", "POST /orders", 0.07, "mute"),
     ]
     assert result.why.startswith("3 writes were lost (POST /orders, at 0.0 s, around 'cut'); 1 write was")
+
+
+def test_the_last_error_is_the_latest_whichever_value_it_is_of():
+    *operations, _, _ = history_of(5)  # the last value has no final read
+    first_value, last_value = operations[2], operations[10]
+    operations.append(replace(first_value, outcome="fail", observed=None, error="login refused", invoked_ns=10**11))
+    operations.append(replace(last_value, outcome="fail", observed=None, error="HTTP 500", invoked_ns=10**10))
+    assert "(the last error: login refused)" in run_check.check(History(operations), []).why
 
 
 @pytest.mark.parametrize("control", [None, "1"])

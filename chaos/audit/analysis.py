@@ -235,6 +235,9 @@ class Analysis:
         cause = self.experiment.service or "all"
         if self.experiment == RECREATE:
             cause = RECREATE.name
+        if self.seen.down and self.seen.down.keys() <= self.seen.back_late.keys():
+            self._judge_late_return(cause)
+            return
         if self.seen.down:
             self._suspect_down(cause, self.seen.down)
             return
@@ -266,7 +269,7 @@ class Analysis:
             self._suspect_lasting(suspect, f"{name} is still down", [name], f": {down[name]}")
 
     def _judge_late_return(self, cause: str) -> None:
-        """The last requests failed because a service was only coming back."""
+        """Services were only coming back when their time was up."""
         took_s = {name: at_s - self.seen.healing_s for name, at_s in self.seen.back_late.items()}
         if self.seen.busy_while_recovering:
             self._slow_return = f"{shortened(list(took_s))} came back only after {max(took_s.values()):.0f} s"

@@ -43,9 +43,10 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     pressure = HostPressure(evidence.host)
     seen.busy_host = pressure.covers((seen.ended_s - TAIL_S, seen.ended_s))
     seen.busy_while_recovering = bool(pressure.describe(seen.healing_s, seen.ended_s))
-    seen.back_late = _back_since(max(seen.healing_s, seen.ended_s - TAIL_S), game, events, layout)
     checks = {check.name: check for check in verdict.checks}
     seen.down = _services_down(game, checks[RECOVERED], events, layout)
+    back = _back_since(max(seen.healing_s, seen.ended_s - TAIL_S), game, events, layout)
+    seen.back_late = {name: at_s for name, at_s in back.items() if name not in seen.down}
     durability = checks["durability"]
     if durability.result in ("ok", "failed"):
         seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)

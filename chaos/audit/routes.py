@@ -49,7 +49,8 @@ class Observation:
     down: dict[str, str] = field(default_factory=dict)
     """Why services were unhealthy at the end."""
     back_late: dict[str, float] = field(default_factory=dict)
-    """The services that became healthy only with the last requests or after them, and when."""
+    """The services that became healthy only with the last requests or after them, and when. Those that did so after
+    the game day are also in ``down``."""
     logs: dict[str, str] = field(default_factory=dict)
     """What each service has printed meanwhile."""
     is_final: bool = False

@@ -6,7 +6,7 @@ import os
 import threading
 import time
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -17,7 +17,7 @@ from msgspec import structs
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
-from chaos.audit import playbooks
+from chaos.audit import playbooks, sockets
 from chaos.audit.aftermath import Aftermath
 from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.files import databases_in
@@ -230,7 +230,35 @@ class Runner:
         seen.rates = listener.rates()
         if seen.busy_host and not seen.down:
             seen.answers_without_load = self._answers_again(seen)
+        if seen.down and seen.crowded and seen.busy_while_recovering and not seen.is_final:
+            self._await_slow_starts(seen, recovery_s, game.clock.now)
         return seen
+
+    def _await_slow_starts(self, seen: Observation, patience_s: float, now: Callable[[], float]) -> None:
+        """On a crowded host, a service that is down may only be starting. Note when each comes back after all."""
+        starting = {name: self._processes_of(name) for name in seen.down if self._is_starting(name)}
+        deadline_s = now() + patience_s
+        while starting and now() < deadline_s:
+            self.sandbox.sleep(1.0)
+            for name, processes in list(starting.items()):
+                if self._is_starting(name):
+                    continue
+                del starting[name]
+                if self._processes_of(name) == processes:  # one that has crashed again was not merely slow
+                    seen.back_late[name] = now()
+
+    def _processes_of(self, name: str) -> set[int]:
+        return {container["State"]["Pid"] for container in self.sandbox.running().get(name, ())}
+
+    def _is_starting(self, name: str) -> bool:
+        """Whether a running container of a service is unhealthy, or does not listen on its port."""
+        port = self.layout.services[name].port
+        for container in self.sandbox.running().get(name, ()):
+            if self.sandbox.trouble_of(name, container):
+                return True
+            if port and port not in sockets.listening(container["State"]["Pid"]):
+                return True
+        return False
 
     def _answers_again(self, seen: Observation) -> bool:
         """Whether the URLs work that were failing at the end. The others would show nothing."""

@@ -93,6 +93,7 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (CRASH, [BACK_LATE_ON_A_BUSY_HOST, seen(ERROR)], "passed"),
         (CRASH, [seen(ERROR, ERROR, busy_while_recovering=True)], "failed"),
         (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, down={"client": "unhealthy"})], "failed"),
+        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, down={"db": "refused"})] * 3, "invalid"),
     ],
 )
 def test_a_suspect_is_played_again(experiment, evidence, verdict):

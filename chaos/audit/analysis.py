@@ -273,7 +273,10 @@ class Analysis:
         took_s = {name: at_s - self.seen.healing_s for name, at_s in self.seen.back_late.items()}
         if self.seen.busy_while_recovering:
             self._slow_return = f"{shortened(list(took_s))} came back only after {max(took_s.values()):.0f} s"
-            self.excused.append(Excuse.BUSY_HOST.of(f"after {self.experiment.title}, {self._slow_return}"))
+            what = f"after {self.experiment.title}, {self._slow_return}"
+            self.excused.append(Excuse.BUSY_HOST.of(what))
+            # For a play that counts all the same, because it has shown something else.
+            self.untested.append(Untested(f"untested:down:{min(took_s)}", f"{what} on a busy host", blocks=True))
         else:
             self._suspect_down(cause, {name: f"it needed {took:.0f} s to come back" for name, took in took_s.items()})
 

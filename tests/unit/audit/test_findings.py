@@ -123,6 +123,12 @@ def test_a_hang_does_not_hide_that_the_writes_were_not_checked(last, code):
     assert (result.exit_code, [finding.id for finding in result.findings]) == (code, ["hang:db"])
 
 
+def test_a_hang_does_not_hide_a_late_return():
+    late = seen(HANG, ERROR, back_late={"db": 90}, busy_while_recovering=True)
+    result = audited(PAUSE, late, late, accepted=["hang:db"])
+    assert (result.exit_code, [gap.id for gap in result.untested if gap.blocks]) == (3, ["untested:down:db"])
+
+
 def test_only_new_findings_fail():
     codes = [audited(PAUSE, seen(HANG), seen(HANG), accepted=[it]).exit_code for it in ("hang:db", "hang:redis")]
     assert codes == [0, 1]

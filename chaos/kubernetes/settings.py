@@ -39,4 +39,8 @@ def from_flags(context: str, namespace: str | None, image: str | None) -> Kubern
     try:
         return Kubernetes(context=context, namespace=namespace or "blackstart", image=image)
     except ValidationError:
-        raise InputError(f"the namespace '{namespace}' in the context '{context}' cannot hold targets") from None
+        raise InputError(
+            f"the namespace '{namespace}' in the context '{context}' cannot hold targets",
+            hint="Name a context, and a namespace of at most 63 lower-case letters, digits and hyphens. "
+            "The agents' own namespace, blackstart-agents, is never a target.",
+        ) from None

@@ -102,3 +102,8 @@ def test_all_problems_are_named_at_once_and_nothing_else(convert, capsys):
 def test_the_namespace_is_for_manifests_without_one(convert, tmp_path, written, expected):
     assert convert("PodChaos", "action: pod-kill", "-n", "given", namespace=written) == 0
     assert file.load(tmp_path / "out/it.targets.yaml").kubernetes.namespace == expected
+
+
+def test_a_namespace_that_kubernetes_would_refuse_is_refused_with_the_rule(convert, capsys):
+    assert convert("PodChaos", "action: pod-kill", namespace="Shop") == 2
+    assert "lower-case" in capsys.readouterr().err

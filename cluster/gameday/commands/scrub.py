@@ -183,8 +183,12 @@ def show(
     """Print each partition, then the disk and check results. ``region_of`` maps zones to regions, if several."""
     for group in sorted((it for it in done.groups if it.table), key=lambda it: (it.table, it.partition)):
         region = f" in {region_of(group.replicas[0].az)}" if region_of and group.replicas else ""
-        copy = group.reference
-        archived = "no archive" if copy is None else "no copy" if copy.digest is None else f"{copy.segments} segments"
+        if group.reference is None:
+            archived = "no archive"
+        elif group.reference.digest is None:
+            archived = "archive not read"
+        else:
+            archived = f"{group.reference.segments} segments"
         items = max((replica.items for replica in group.replicas), default=0)
         out.print(
             f"{group.table}/{group.partition}{region}  slot {group.slot}  {len(group.replicas)} replicas  "

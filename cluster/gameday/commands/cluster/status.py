@@ -33,6 +33,10 @@ CALL_TIMEOUT_S = 2.0
 WORKERS = 12
 LOW_SPACE = 0.1
 """The free share of the archive's disk below which the status warns."""
+MAKING_ROOM = (
+    "Its disk cannot grow: a larger one (disks.archive) needs a new cluster. "
+    "Deleting backups makes room soon, and deleting a table after 26 hours."
+)
 
 FIGURES = (
     "uptime_s",
@@ -177,9 +181,7 @@ def show_status(
             out.print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
         elif (size := row.get("disk_bytes")) and row["role"] == "archive" and row["disk_free_bytes"] < size * LOW_SPACE:
             free = f"{row['disk_free_bytes'] >> 20:,} of {size >> 20:,} MiB"
-            out.print(
-                f"the archive has only {free} free. Deleting backups makes room.", style="yellow", highlight=False
-            )
+            out.print(f"the archive has only {free} free. {MAKING_ROOM}", style="yellow", highlight=False)
     warn_of_archive(out, rows)
 
 
@@ -193,10 +195,7 @@ def warn_of_archive(out: Console, statuses: Iterable[Mapping[str, Any]]) -> None
     groups = {group for status in troubled for group in status.get("archive_failing") or ()}
     if groups:  # earlier releases do not name them
         lines.append(f"It fails for {shortened(sorted(groups))}.")
-    lines.append(
-        "Until it works again, new writes cannot be backed up or recovered. If it is full, delete backups. "
-        "The topology's disks.archive sets its size for a new cluster."
-    )
+    lines.append("Until it works again, new writes cannot be backed up or recovered.")
     out.print("\n".join(lines), style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 

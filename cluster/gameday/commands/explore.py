@@ -8,7 +8,7 @@ import shlex
 import sys
 import time
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -239,6 +239,9 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
         people.print(
             f"{name} {failure['seed']} broke {failure['prop']}: {in_plain_words(failure['prop'])}", soft_wrap=True
         )
+    if shares := coverage.shares_played():
+        by_kind = ", ".join(f"{kind} {100 * share:.0f} %" for kind, share in shares.items())
+        people.print(f"{_actions_played(coverage.played, coverage.drawn)}: {by_kind}", highlight=False)
     table = Table(box=None, padding=(0, 2, 0, 0))
     for title in ("met", "", "never met"):
         table.add_column(title, overflow="fold", max_width=80)
@@ -251,8 +254,6 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
         table.add_row(
             section, met + (f" and {more} more" if more > 0 else ""), ", ".join(never.get(section, [])) or "-"
         )
-    if shares := coverage.shares_played():
-        table.add_row("played", ", ".join(f"{kind} {100 * share:.0f} %" for kind, share in shares.items()), "")
     functions = summary["coverage"]["functions"]
     if functions is not None:
         missing = never["functions"]
@@ -262,6 +263,10 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
     people.print(table)
     for failure in summary["failures"][:SHOWN_MAX]:  # the table has pushed them off the screen
         people.print(f"{failure['prop']}: {failure['replay']}", markup=False, highlight=False, soft_wrap=True)
+
+
+def _actions_played(played: Mapping[str, int], drawn: Mapping[str, int]) -> str:
+    return f"played {sum(played.values()):,} of {counted(sum(drawn.values()), 'action')}"
 
 
 def _read(path: Path, plant: str | None, wanted: list[str]) -> Scenario:
@@ -283,7 +288,10 @@ def _replay(scenario: Scenario, *, as_json: bool) -> int:
 
 def _say_outcome(outcome: ScenarioOutcome, people: Console) -> None:
     if outcome.finding is None:
-        people.print(f"[bold green]nothing found[/bold green] in {outcome.virtual_s:.1f} virtual seconds")
+        played = _actions_played(outcome.played, outcome.drawn)
+        people.print(f"[bold green]nothing found[/bold green] in {outcome.virtual_s:.1f} virtual seconds; {played}")
+        for number in outcome.without_probe:
+            people.print(f"  action {number} was played although its probe had not come in time")
         for line in outcome.unplayed:
             people.print(f"  {line}", markup=False, soft_wrap=True)
     else:

@@ -67,6 +67,8 @@ class ExploredFaults:
         self.covered = Coverage()
         self.done: list[tuple[int, float, float, list[str]]] = []
         """(number of the action from 1, from, until, nodes) in true time, for reports."""
+        self.without_probe: set[int] = set()
+        """The numbers of the actions that were tried because their probe had not come in time."""
         self.rotten = ""
         """The one node whose files may be damaged."""
         self.wiped: set[tuple[str, int]] = set()
@@ -148,6 +150,7 @@ class ExploredFaults:
             self.triggers.armed.remove(armed)
             self._late.discard(number)
             if trigger.otherwise == "inject":
+                self.without_probe.add(number)
                 apply()
 
         self._late.add(number)

@@ -24,7 +24,7 @@ from cluster.gameday.checks import archive_agrees, indexes
 from cluster.gameday.evidence.index_dump import Dumper
 from cluster.gameday.explore import features, tables
 from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.coverage import CallCoverage
+from cluster.gameday.explore.coverage import CallCoverage, known_probes
 from cluster.gameday.explore.disaster import unrecovered
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.injections import injection_of
@@ -135,6 +135,8 @@ class ScenarioOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """A sentence for each action of the method that was not carried out."""
     missed_probe: bool = False
     """Whether one of those named a probe that it waited for. A run that found nothing then proves nothing."""
+    without_probe: list[int] = []
+    """The numbers of the actions that were carried out although their probe had not come."""
     mutant: Scenario | None = None
     """The scenario, unless the seed alone generates it."""
 
@@ -172,6 +174,7 @@ def play(
                 f"action {number} ({it.action}) was not played: {_why_not(it, faults)}" for number, it in left.items()
             ],
             missed_probe=any(it.when and it.when.probe != ANY_STEP for it in left.values()),
+            without_probe=sorted(faults.without_probe & done),
             seed=scenario.seed,
             finding=finding,
             virtual_s=cluster.sim.now,
@@ -204,8 +207,10 @@ def _why_not(action: Action, faults: ExploredFaults) -> str:
         return "it had no target, or was impossible when it was due"
     if (probe := action.when.probe) in (ANY_STEP, *faults.triggers.hits):
         return f"after it was due, '{probe}' was not hit often enough, or by no node that can have it"
-    near = nearest(probe, list(faults.triggers.hits))
-    return f"'{probe}' was never hit" + (f"; did you mean '{near}'?" if near else "")
+    near = nearest(probe, [*known_probes(), *faults.triggers.hits])
+    if near and near != probe:
+        return f"'{probe}' was never hit; did you mean '{near}'?"
+    return f"'{probe}' was never hit"
 
 
 def _judged(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:

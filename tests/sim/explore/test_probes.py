@@ -230,6 +230,22 @@ def test_a_mistake_in_a_scenario_is_no_pass(tmp_path, capsys, command, line, cod
     assert said in "".join(capsys.readouterr())
 
 
+@pytest.mark.parametrize(
+    ("when", "code", "said"),
+    [
+        ("{probe: split-proposed, within: 500ms}", 3, "'split-proposed' was never hit\n"),
+        ("{probe: split-propsed}", 3, "did you mean 'split-proposed'?"),
+        ("{probe: split-proposed, within: 500ms, otherwise: inject}", 0, "action 1 was played although its probe"),
+        ("{probe: split-proposed, within: soon}", 2, "within"),
+    ],
+)
+def test_a_replay_says_what_became_of_an_action_whose_probe_never_came(tmp_path, capsys, when, code, said):
+    action = f"{{action: pause, at: 0, for: 100ms, targets: hit, when: {when}}}"
+    (tmp_path / "it.yaml").write_text(f"explore: 2\nseed: 1\nsafety_s: 1\nmethod: [{action}]")
+    assert cli.run(["explore", f"--replay={tmp_path}/it.yaml"]) == code
+    assert said in "".join(capsys.readouterr())
+
+
 def test_a_saved_scenario_takes_a_seeded_bug(tmp_path):
     (tmp_path / "it.yaml").write_text(to_yaml(CALM))
     assert cli.run(["explore", f"--replay={tmp_path}/it.yaml", "--plant=ack-before-fsync"]) == 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import msgspec
 import yaml
@@ -14,6 +14,7 @@ from pydantic import Field, TypeAdapter, ValidationError
 from blackstart._shared.documents.problems import dotted, suggest
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef, select
+from blackstart.options import Strict
 from chaos.actions import BaseAction
 from chaos.faults.fields import TABLE, Duration
 from chaos.faults.registry import faults
@@ -22,6 +23,7 @@ from chaos.playbook.model import TargetSpec, parse_mode
 from chaos.playbook.moments import Event
 from cluster.gameday.explore.language.aliases import upgraded
 from cluster.gameday.explore.scenario import (
+    ANY_STEP,
     FAULTS,
     HIT,
     LEADER,
@@ -112,6 +114,13 @@ def _name_of_set(action: Action, sets: dict[str, Document]) -> str:
 # Reading.
 
 
+class _WrittenTrigger(Strict):
+    probe: str = ANY_STEP
+    hit: int = Field(default=1, ge=1)
+    within: Duration | None = Field(default=None, gt=0)
+    otherwise: Literal["skip", "inject"] = "skip"
+
+
 class _WrittenAction(BaseAction):
     action: str
     for_: Duration | None = None
@@ -181,7 +190,7 @@ def _trigger(when: Event | Document | None) -> Trigger | None:
         return None
     if isinstance(when, str):
         return Trigger(PROBES[when])
-    return msgspec.convert(when, Trigger)
+    return Trigger(**_WrittenTrigger.model_validate(when).model_dump())
 
 
 def _aimed(action: Action, name: str, spec: TargetSpec, scenario: Scenario) -> Action:

@@ -39,7 +39,11 @@ class Origins:
             self.endpoints.add(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
 
     def _origin(self) -> Origin:
-        """The lines from the SDK's caller up to the first that is not in an installed library."""
+        """The lines from the SDK's caller up to the first that is not in an installed library.
+
+        A library that a test calls itself is the project under test, installed as tox does. Only its line counts then,
+        as in a checkout, or one faulty line would be a finding for each test that reaches it.
+        """
         lines: list[str] = []
         by = ""
         in_library = True
@@ -55,8 +59,13 @@ class Origins:
             if not installed and file.startswith((STANDARD_LIBRARY, "<")):
                 continue
             shown = shown.removeprefix(f"{self._root}/")
+            author = self._author(file, shown)
+            if lines and author == "test":
+                lines = lines[-1:]
+                in_library = False
+                continue
             lines.insert(0, f"{shown}:{number}")
-            by = by or self._author(file, shown)
+            by = by or author
             in_library = bool(installed)
         return Origin(tuple(lines), by)
 

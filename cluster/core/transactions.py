@@ -51,7 +51,7 @@ ONGOING = "Transaction is ongoing for the item"
 CONFLICT = "TransactionConflict"
 LATE = "late"
 """A vote's code where only the timestamp was too old: another attempt with a later one may be made at once. Callers see
-:data:`CONFLICT`."""
+:data:`CONFLICT`, unless the transaction is cancelled for another reason."""
 
 _REASONS = {
     "ConditionalCheckFailedException": "ConditionalCheckFailed",

@@ -142,6 +142,16 @@ def get(key: str) -> dict[str, Any]:
 ONCE = {"TransactItems": [add("k0", 1)], "ClientRequestToken": "once"}
 
 
+def test_a_late_timestamp_is_no_conflict_where_a_condition_cancels_the_transaction() -> None:
+    scene = Scene()
+    scene.sim.nodes["router-a"].clock.jump_wall(-60)
+    scene.put("k0", 1)
+    scene.put("k1", 1)
+    actions = [put("k0", 2), check("k1", "attribute_not_exists(pk)")]
+    refusal = scene.refused("TransactWriteItems", {"TransactItems": actions})
+    assert [reason["Code"] for reason in refusal.body["CancellationReasons"]] == ["None", "ConditionalCheckFailed"]
+
+
 def test_all_or_nothing_over_several_groups() -> None:
     scene = Scene()
     assert scene.write(*[put(key, 1) for key in KEYS]) == {}

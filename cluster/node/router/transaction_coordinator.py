@@ -380,6 +380,9 @@ def _shown(votes: Sequence[Vote | None]) -> list[Vote]:
         if vote is not None and vote.code == KEY_DISABLED:
             raise invalid(vote.message)
     shown = [vote if vote is not None else Vote() for vote in votes]
+    if any(vote.code not in ("", LATE) for vote in shown):
+        # Without that other reason a later timestamp would have been tried, so nothing is wrong with a late item.
+        return [Vote() if vote.code == LATE else vote for vote in shown]
     return [vote._replace(code=CONFLICT) if vote.code == LATE else vote for vote in shown]
 
 

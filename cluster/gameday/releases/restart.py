@@ -25,6 +25,9 @@ AVOID_FORMAT: Final = 4
 OLD_ROUTER_SETTLE_S: Final = 2.0
 """Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``. They learn of a leader only through a
 request to its partition, which after their own restart may go to any replica. So these must answer for longer."""
+OLD_MAP_SETTLE_S: Final = 5.5
+"""After a hand-over, they also believe what MemDS says. A MemDS node of those releases that has missed the news, as
+after its own restart, names the former leader until its next pull, up to five seconds later."""
 AVOID_S: Final = 60.0
 """Routers ask the nodes again after so long, should the deployer die."""
 
@@ -44,12 +47,10 @@ class Restarts:
         staying = [router for router in health.routers() if router not in nodes]
         leaving = [node.name for node in fleet.nodes if node.role == "router" and node.name in nodes]
         fleet.divert({router: staying[at % len(staying)] for at, router in enumerate(leaving) if staying})
-        old = any((health.said[router] or {}).get("reads_format", OLDEST) < AVOID_FORMAT for router in staying)
-        serving = any(node in nodes for node, _ in health.replicas())
         for _ in range(ROUNDS):
             self.hand_over(nodes, health)
             self._avoid(staying, nodes)
-            fleet.pause(OLD_ROUTER_SETTLE_S if old and serving else SETTLE_S)
+            fleet.pause(_settle_s(nodes, staying, health))
             health = self._look()
             if not any(leader in nodes for leader, _ in health.leaders().values()):
                 break
@@ -98,3 +99,15 @@ class Restarts:
     def _avoid(self, routers: Sequence[str], nodes: Sequence[str]) -> None:
         for router in routers:
             self.fleet.ask(router, "avoid", (list(nodes), AVOID_S), TELL_S)
+
+
+def _settle_s(nodes: Sequence[str], routers: Sequence[str], health: Health) -> float:
+    """How long the nodes must go on answering, by their state before the hand-over."""
+    formats = [(health.said[router] or {}).get("reads_format", OLDEST) for router in routers]
+    if all(reads >= AVOID_FORMAT for reads in formats):
+        return SETTLE_S
+    if any(leader in nodes for leader, _ in health.leaders().values()):
+        return OLD_MAP_SETTLE_S
+    if any(node in nodes for node, _ in health.replicas()):
+        return OLD_ROUTER_SETTLE_S
+    return SETTLE_S

@@ -201,7 +201,7 @@ class _Reader:
             return int(text)  # YAML 1.1 takes 010 for 8, and 08 for a word
         if tag == _TAG + "str" and wanted and "string" not in wanted:
             # Generators put numbers into quotation marks, and what a variable brings is text.
-            tag = str(self.resolver.resolve(yaml.ScalarNode, text, (True, False)))  # type: ignore[no-untyped-call]
+            tag = self.resolver.resolve(yaml.ScalarNode, text, (True, False))
         kind = tag.removeprefix(_TAG)
         if kind == "null":
             return None

@@ -207,8 +207,8 @@ class Database:
 
     @property
     def environment(self) -> dict[str, str]:
-        """Environment variables that point AWS SDKs and tools at this database only. ``AWS_PROFILE``, session tokens
-        and ``AWS_ENDPOINT_URL`` must be unset."""
+        """Environment variables that point AWS SDKs and tools at this database only. ``AWS_PROFILE``, session tokens,
+        ``AWS_ENDPOINT_URL`` and ``AWS_ENDPOINT_DISCOVERY_ENABLED`` must be unset."""
         return environment(self.endpoint, self.server.region, self.access_key, self.secret_key)
 
     def settings(self, az: str = "") -> dict[str, str]:

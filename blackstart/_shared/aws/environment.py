@@ -8,9 +8,10 @@ from urllib.parse import urlsplit
 
 STRANGERS: Final = (
     "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION",
-    "AWS_ACCOUNT_ID", "AWS_ACCOUNT_ID_ENDPOINT_MODE", "AWS_ENDPOINT_URL",
+    "AWS_ACCOUNT_ID", "AWS_ACCOUNT_ID_ENDPOINT_MODE", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_DISCOVERY_ENABLED",
 )  # fmt: skip
-"""Variables that must be unset, because no value is harmless."""
+"""Variables that must be unset, because no value is harmless. Endpoint discovery must be off for DynamoDB and on for
+Timestream, which only the default gives."""
 
 
 def environment(endpoint: str, region: str, access_key: str, secret_key: str) -> dict[str, str]:
@@ -21,7 +22,6 @@ def environment(endpoint: str, region: str, access_key: str, secret_key: str) ->
         "AWS_ENDPOINT_URL_DYNAMODB": endpoint,
         "AWS_ENDPOINT_URL_DYNAMODB_STREAMS": endpoint,
         "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "false",
-        "AWS_ENDPOINT_DISCOVERY_ENABLED": "false",
         "AWS_USE_FIPS_ENDPOINT": "false",
         "AWS_USE_DUALSTACK_ENDPOINT": "false",
         "AWS_CONFIG_FILE": os.devnull,

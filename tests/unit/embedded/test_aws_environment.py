@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import boto3
 import pytest
+from botocore.discovery import EndpointDiscoveryHandler
 from botocore.session import Session
 from botocore.utils import get_environ_proxies
 
@@ -80,6 +83,15 @@ def test_no_shared_file_leads_elsewhere(monkeypatch, tmp_path, line):
     monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "config"))
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "config"))
     assert client_here(monkeypatch).meta.endpoint_url == HERE
+
+
+def test_a_service_that_needs_endpoint_discovery_keeps_it(monkeypatch):
+    discovery = Mock(spec=EndpointDiscoveryHandler)
+    monkeypatch.setattr("botocore.client.EndpointDiscoveryHandler", discovery)
+    client_here(monkeypatch)
+    discovery.assert_not_called()
+    client_here(monkeypatch, "timestream-write")
+    discovery.assert_called_once()
 
 
 @pytest.mark.parametrize("exempt", ["", "intranet.invalid, localhost", "*"])

@@ -13,11 +13,13 @@ from __future__ import annotations
 
 import os
 import sys
+import warnings
+from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
 from importlib.util import find_spec
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
@@ -37,6 +39,7 @@ _server = pytest.StashKey["Server"]()
 _shared = pytest.StashKey["Database"]()
 _of_module = pytest.StashKey["Database"]()
 _emulators = pytest.StashKey["Emulators"]()
+_seeded = pytest.StashKey[dict[str, Any]]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -45,6 +48,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("blackstart").addoption
     add("--blackstart-sweep", action="store_true", help="rerun each test once for each DynamoDB call and fault")
     add("--blackstart-endpoint", metavar="URL", help="take over the endpoint that tests name: http://localhost:8000")
+    add("--blackstart-seed", action="append", default=[], metavar="[TABLE=]FILE", help="tables or items to begin with")
     add("--blackstart-faults", default="default", metavar="A,B", help="default, all, or names of faults to sweep with")
     add("--blackstart-every-call", action="store_true", help="also sweep repeated calls from the same line")
     add("--blackstart-time-limit", type=float, default=inf, metavar="SECONDS", help="try no more faults after this")
@@ -67,6 +71,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     database.make_default()
     if port:
         emulators_of(early_config).replace_dynamodb_local()
+    early_config.stash[_seeded] = _seed(database, early_config.known_args_namespace.blackstart_seed)
     for name in STRANGERS:
         os.environ.pop(name, None)
     os.environ |= environment(server.endpoint, region_of(early_config), *SHARED)
@@ -95,10 +100,27 @@ def _port_to_take_over(config: pytest.Config) -> int:
         raise pytest.UsageError(f"{error.message}. {error.hint}") from None
 
 
+def _seed(database: Database, options: list[str]) -> dict[str, Any]:
+    """Create the tables that a suite expects to find, and return their snapshot."""
+    from blackstart.errors import InputError
+    from blackstart.seed_files import packed_option
+    from blackstart.testing import BlackstartError
+
+    if not options:
+        return {}
+    try:
+        told = database.ask("POST", "seed", [packed_option(option) for option in options])
+    except (InputError, BlackstartError) as error:
+        raise pytest.UsageError(f"--blackstart-seed: {error}") from None
+    for warning in told["warnings"]:
+        warnings.warn(warning, stacklevel=1)
+    return database.snapshot()
+
+
 def pytest_configure(config: pytest.Config) -> None:
     marker = "blackstart_sweep(skip=False, accept=()): exempt a test, or accept labels like 'cut-after:UpdateItem'"
     config.addinivalue_line("markers", marker)
-    if (config.option.blackstart_sweep or config.option.blackstart_endpoint) and _shared not in config.stash:
+    if _is_on_by_option(config.option) and _shared not in config.stash:
         raise pytest.UsageError("a conftest loads the plug-in too late for a sweep: add -p blackstart.pytest_plugin")
 
 
@@ -122,8 +144,11 @@ def is_on(config: pytest.Config) -> bool:
         value = str(error).rpartition(": ")[2].lower()
     if value not in ON + OFF:
         raise pytest.UsageError(f"blackstart = {value}: must be on or off")
-    given = config.known_args_namespace
-    return value in ON or bool(given.blackstart_sweep or given.blackstart_endpoint)
+    return value in ON or _is_on_by_option(config.known_args_namespace)
+
+
+def _is_on_by_option(given: Namespace) -> bool:
+    return bool(given.blackstart_sweep or given.blackstart_endpoint or given.blackstart_seed)
 
 
 def region_of(config: pytest.Config) -> str:
@@ -179,11 +204,20 @@ def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) ->
     return database
 
 
+def _reset(database: Database, config: pytest.Config) -> dict[str, Any]:
+    """Return to the tables with which the run began, and give their snapshot."""
+    database.clear()
+    seeded = config.stash.get(_seeded, {})
+    if seeded:
+        database.restore(seeded)
+    return seeded
+
+
 @pytest.fixture(scope="module")
 def blackstart_module(blackstart_server: Server, pytestconfig: pytest.Config) -> Iterator[Database]:
     """A database for module-scoped fixtures. Each test starts with the tables and items that they left."""
     with pytest.MonkeyPatch.context() as patch, connect(pytestconfig, blackstart_server, patch) as database:
-        database.clear()
+        _reset(database, pytestconfig)
         pytestconfig.stash[_of_module] = database
         yield database
         del pytestconfig.stash[_of_module]
@@ -193,12 +227,12 @@ def blackstart_module(blackstart_server: Server, pytestconfig: pytest.Config) ->
 def blackstart(
     blackstart_server: Server, pytestconfig: pytest.Config, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Database]:
-    """A database for this test: empty, or as ``blackstart_module`` or an active ``mock_aws`` has it. Clients created
-    during the test connect to it; with ``blackstart = on``, so do clients created earlier."""
+    """A database for this test: empty, or as ``--blackstart-seed``, ``blackstart_module`` or an active ``mock_aws``
+    has it. Clients created during the test connect to it; with ``blackstart = on``, so do earlier ones."""
     database = connect(pytestconfig, blackstart_server, monkeypatch)
     start = database.snapshot() if _of_module in pytestconfig.stash or emulators_of(pytestconfig).active else {}
     if _shared in pytestconfig.stash and not start:
-        database.clear()  # tests without this fixture may leave tables
+        start = _reset(database, pytestconfig)  # tests without this fixture may leave tables
     yield database
     database.revert_leftovers()
     database.restore(start)

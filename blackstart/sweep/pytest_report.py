@@ -104,6 +104,14 @@ def show_progress(config: pytest.Config, text: str) -> None:
         print(f"\x1b7\x1b[K\x1b[?7l {text}\x1b[?7h\x1b8", end="", flush=True)  # unwrapped; the cursor goes back
 
 
+def announce_first_pass(item: pytest.Item) -> None:
+    """Name the test's file. pytest reports nothing of the first pass, and CI services end a job that stays silent."""
+    if terminal := item.config.pluginmanager.get_plugin("terminalreporter"):
+        file, _, _ = item.nodeid.partition("::")
+        terminal.write_line(f"First pass of the sweep: {file}")
+        terminal.flush()
+
+
 class Summary:
     """The plug-in that sums up a sweep and sets pytest's exit code. ``unreported`` gives the results of the tests
     whose sweep has begun and not ended."""

@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import pairwise
 from math import inf
+from pathlib import Path
 from traceback import walk_tb
 from typing import Any, Final, cast
 
@@ -23,7 +24,15 @@ from blackstart.errors import InputError
 from blackstart.excuses import Excuse
 from blackstart.sweep.origins import Errors, Origins
 from blackstart.sweep.outcome import Gap, Outcome
-from blackstart.sweep.pytest_report import Failures, Result, attach, marker_of, result_of, show_progress
+from blackstart.sweep.pytest_report import (
+    Failures,
+    Result,
+    announce_first_pass,
+    attach,
+    marker_of,
+    result_of,
+    show_progress,
+)
 from blackstart.sweep.results import left_out
 from blackstart.sweep.runs import Call, Origin, Run, Trial, recording, timeout_for
 from blackstart.sweep.search import Sweep
@@ -31,6 +40,7 @@ from blackstart.testing import BlackstartError, Database
 
 BROKEN_TIMEOUT_S: Final = 60.0
 """For a test's first run in a broken process, where it may wait for a lock that is never released."""
+MISSING_TABLE: Final = "a table is missing. If it is made before the tests, add --blackstart-seed=FILE"
 
 
 class Reruns:
@@ -84,10 +94,14 @@ class Reruns:
     def _survey(self, items: list[pytest.Item]) -> None:
         """Go through all tests once beforehand, with one fault for each calling line."""
         start = self._database.snapshot()
+        announced: set[Path] = set()
         for item, following in pairwise([*items, None]):
             assert item is not None
             is_last = self._sweep.is_over or bool(self._broken_by)
             if not is_last:
+                if item.path not in announced:
+                    announced.add(item.path)
+                    announce_first_pass(item)
                 self._survey_one(item)
             with suppress(Exception):  # the run that is reported will meet it again
                 item.session._setupstate.teardown_exact(None if is_last else following)
@@ -121,7 +135,8 @@ class Reruns:
         elif any(report.skipped for report in reports):
             exclusions.append(left_out("skipped-tests", item.nodeid))
         elif any(report.failed for report in reports) or self._run.failure:  # as in a subtest
-            outcome.leave(Gap.FAILING_TEST)
+            misses_a_table = any(call.error == "ResourceNotFoundException" for call in self._run.calls)
+            outcome.leave(Gap.FAILING_TEST, MISSING_TABLE if misses_a_table else "")
         elif self._run.calls and faults != self._database.faults_injected:
             outcome.leave(Gap.OWN_FAULTS)
         elif self._run.calls:

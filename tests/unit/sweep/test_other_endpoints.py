@@ -100,3 +100,4 @@ def test_with_time_enough_a_time_limit_changes_nothing(sweep, url):
     said = sweep(url, "remove", "--blackstart-time-limit=600", code=1)
     assert "Faults tried: 9. Findings: 1." in said
     assert "untested:" not in said
+    assert said.count("First pass of the sweep: local.py") == 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -15,6 +15,8 @@ from reports.violations import violation_times
 
 BEFORE_S, AFTER_S = 0.5, 5.0
 LINES_A_NODE = 12
+LAST_LINES = 4
+"""Of those, so many are the node's last: a program that gives up says why at the end."""
 LINE_CHARACTERS = 400
 FAULTS_MAX = 20
 PANIC = re.compile(
@@ -52,19 +54,19 @@ def excerpts(evidence: Evidence, verdict: Verdict) -> list[Excerpt]:
 
 
 def _excerpt(title: str, lines: Sequence[LogLine], *, is_open: bool) -> Excerpt:
-    shown = [line._replace(text=line.text[:LINE_CHARACTERS]) for line in _first_distinct(lines)]
+    shown = [line._replace(text=line.text[:LINE_CHARACTERS]) for line in _first_and_last(lines)]
     return Excerpt(title, shown, len(lines) - len(shown), is_open)
 
 
-def _first_distinct(lines: Iterable[LogLine]) -> list[LogLine]:
-    """Each node's first lines, without those that repeat an earlier one with other numbers."""
-    shapes: set[tuple[str, str]] = set()
-    counts: Counter[str] = Counter()
-    distinct = []
+def _first_and_last(lines: Iterable[LogLine]) -> list[LogLine]:
+    """Each node's first and last lines, without those that repeat an earlier one with other numbers."""
+    by_node: dict[str, dict[str, LogLine]] = defaultdict(dict)
     for line in lines:
-        shape = line.node, shape_of(line.text)
-        if shape not in shapes and counts[line.node] < LINES_A_NODE:
-            shapes.add(shape)
-            counts[line.node] += 1
-            distinct.append(line)
-    return distinct
+        by_node[line.node].setdefault(shape_of(line.text), line)
+    shown = []
+    for by_shape in by_node.values():
+        distinct = list(by_shape.values())
+        if len(distinct) > LINES_A_NODE:
+            del distinct[LINES_A_NODE - LAST_LINES : -LAST_LINES]
+        shown += distinct
+    return sorted(shown, key=lambda line: line.t)

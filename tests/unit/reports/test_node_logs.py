@@ -37,6 +37,15 @@ def test_a_chatty_node_does_not_fill_the_page(tmp_path):
     assert len(lines) == LINES_A_NODE
 
 
+def test_a_node_that_fails_at_each_start_is_shown_with_its_last_words(tmp_path):
+    start = [f"setting {letter * 3} is on" for letter in "ghijklmnopqrstuvwxyz"]
+    attempt = [*start, "the log cannot be repaired"]
+    lines = [(second, line) for second in (30, 32) for line in attempt]
+    (excerpt,) = shown(tmp_path, lines).values()
+    assert excerpt[0] == ("db.1", start[0])
+    assert excerpt[-1] == ("db.1", "the log cannot be repaired")
+
+
 @pytest.mark.parametrize(
     ("line", "expected"),
     [

@@ -22,12 +22,10 @@ ROUNDS: Final = 3
 HAND_OVER_S: Final = 3.5
 TELL_S: Final = 0.5
 AVOID_FORMAT: Final = 4
-OLD_ROUTER_SETTLE_S: Final = 2.0
-"""Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``. They learn of a leader only through a
-request to its partition, which after their own restart may go to any replica. So these must answer for longer."""
-OLD_MAP_SETTLE_S: Final = 5.5
-"""After a hand-over, they also believe what MemDS says. A MemDS node of those releases that has missed the news, as
-after its own restart, names the former leader until its next pull, up to five seconds later."""
+OLD_ROUTER_SETTLE_S: Final = 5.5
+"""Routers of releases before :data:`AVOID_FORMAT` lack the call ``avoid``, and remember no leader but the one that
+MemDS names. A MemDS node that has just restarted names none until the leaders repeat themselves, every five seconds.
+Until then each request goes to the group's first member, so a follower, too, must answer for so long."""
 AVOID_S: Final = 60.0
 """Routers ask the nodes again after so long, should the deployer die."""
 
@@ -102,12 +100,10 @@ class Restarts:
 
 
 def _settle_s(nodes: Sequence[str], routers: Sequence[str], health: Health) -> float:
-    """How long the nodes must go on answering, by their state before the hand-over."""
+    """How long the nodes must go on answering."""
     formats = [(health.said[router] or {}).get("reads_format", OLDEST) for router in routers]
     if all(reads >= AVOID_FORMAT for reads in formats):
         return SETTLE_S
-    if any(leader in nodes for leader, _ in health.leaders().values()):
-        return OLD_MAP_SETTLE_S
     if any(node in nodes for node, _ in health.replicas()):
         return OLD_ROUTER_SETTLE_S
     return SETTLE_S

@@ -5,7 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from cluster.gameday.releases.health import Health
-from cluster.gameday.releases.restart import OLD_MAP_SETTLE_S, OLD_ROUTER_SETTLE_S, SETTLE_S, Restarts
+from cluster.gameday.releases.restart import OLD_ROUTER_SETTLE_S, SETTLE_S, Restarts
+from cluster.node.replicas.groups import STANDING_INTERVAL_S
 
 
 @pytest.mark.parametrize(("reads", "wait_s"), [(3, OLD_ROUTER_SETTLE_S), (4, SETTLE_S)])
@@ -16,10 +17,6 @@ def test_a_follower_keeps_answering_until_old_routers_have_found_the_leader(read
     fleet.pause.assert_called_once_with(wait_s)
 
 
-@pytest.mark.parametrize(("reads", "wait_s"), [(3, OLD_MAP_SETTLE_S), (4, SETTLE_S)])
-def test_a_former_leader_keeps_answering_until_an_old_memds_has_pulled_the_news(reads, wait_s):
-    router = {"role": "router", "reads_format": reads}
-    leader = {"role": "storage", "replicas": [{"group": "g", "leader": True, "voters": ["leader"]}]}
-    before, after, fleet = Health({"router": router, "leader": leader}), Health({"router": router}), Mock(nodes=[])
-    Restarts(fleet, lambda: after).stop(["leader"], before)
-    fleet.pause.assert_called_once_with(wait_s)
+def test_the_wait_for_old_routers_outlasts_a_memds_that_knows_no_leader():
+    # Every release has had this interval.
+    assert OLD_ROUTER_SETTLE_S > STANDING_INTERVAL_S

@@ -140,6 +140,19 @@ class IndexLifecycle:
         elif entry.get("Backfilling") and await self._filled(record, table.id):
             await self._complete(record, entry)
 
+    async def _revise(self, record: TableRecord, entry: Entry, change: Callable[[Catalog], dict[str, Any]]) -> bool:
+        """Commit a step, unless a request has deleted the index or its table since the step was chosen."""
+        is_current = False
+
+        def if_current(catalog: Catalog) -> dict[str, Any]:
+            nonlocal is_current
+            base = catalog.tables.get(record.name)
+            is_current = base is not None and base.status != "DELETING" and _has(base, entry)
+            return change(catalog) if is_current else {}
+
+        await self._state.revise(if_current)
+        return is_current
+
     # --- making ---
 
     async def _found(self, record: TableRecord, entry: Entry) -> None:
@@ -166,15 +179,15 @@ class IndexLifecycle:
                            tuple(g.group for g in groups))  # fmt: skip
 
         def change(catalog: Catalog) -> dict[str, Any]:
-            base = catalog.tables.get(record.name)
-            if base is None or name in catalog.tables or not _has(base, entry):
+            if name in catalog.tables:
                 return {}
+            base = catalog.tables[record.name]
             index = with_envelope(catalog, made, base.envelope)
             tables = (index,) if "Backfilling" in entry else (index, _told(base, entry, index_id, catalog))
             return {"tables": tables, "groups": tuple(groups)}
 
-        await state.revise(change)
-        world.event("index-creating", table=record.name, index=entry["IndexName"], partitions=len(groups))
+        if await self._revise(record, entry, change):
+            world.event("index-creating", table=record.name, index=entry["IndexName"], partitions=len(groups))
 
     async def _begin_backfill(self, record: TableRecord, entry: Entry, table: TableRecord) -> None:
         def change(catalog: Catalog) -> dict[str, Any]:
@@ -183,9 +196,9 @@ class IndexLifecycle:
             shown = change_entry(told.description, entry["IndexName"], lambda e: {**e, "Backfilling": True})
             return {"tables": (msgspec.structs.replace(told, description=shown, status="ACTIVE"),)}
 
-        await self._state.revise(change)
-        await self._state.push_map()
-        self._state.world.event("index-backfilling", table=record.name, index=entry["IndexName"])
+        if await self._revise(record, entry, change):
+            await self._state.push_map()
+            self._state.world.event("index-backfilling", table=record.name, index=entry["IndexName"])
 
     async def _filled(self, record: TableRecord, index_id: str) -> bool:
         """Whether every partition of the table has finished backfilling the index."""
@@ -215,9 +228,9 @@ class IndexLifecycle:
                 shape = shape._replace(version=next_version(catalog), globals=full)
             return {"tables": (msgspec.structs.replace(base, description=shown, shape=shape),)}
 
-        await self._state.revise(change)
-        await self._state.push_map()
-        self._state.world.event("index-active", table=record.name, index=entry["IndexName"])
+        if await self._revise(record, entry, change):
+            await self._state.push_map()
+            self._state.world.event("index-active", table=record.name, index=entry["IndexName"])
 
     # --- changing and unmaking ---
 
@@ -233,8 +246,8 @@ class IndexLifecycle:
             base = msgspec.structs.replace(base, description=shown, index_changes=left)
             return {"tables": (*_rated(base, catalog),)}
 
-        await self._state.revise(change)
-        await self._state.push_map()
+        if await self._revise(record, entry, change):
+            await self._state.push_map()
 
     async def _take_down(self, record: TableRecord, entry: Entry, table: TableRecord | None) -> None:
         name = entry["IndexName"]
@@ -258,9 +271,9 @@ class IndexLifecycle:
 
 
 def _has(base: TableRecord, entry: Entry) -> bool:
-    return any(
-        e["IndexName"] == entry["IndexName"] and e["IndexStatus"] == "CREATING" for e in entries(base.description)
-    )
+    """Whether a table has this index, in the same state."""
+    states = {each["IndexName"]: each["IndexStatus"] for each in entries(base.description)}
+    return bool(states.get(entry["IndexName"]) == entry["IndexStatus"])
 
 
 def _own_description(base: TableRecord, entry: Entry, name: str, index_id: str) -> dict[str, Any]:

@@ -163,7 +163,7 @@ def test_a_soak_has_fresh_seeds_and_fails_on_an_unreached_probe(monkeypatch, cap
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(Path(__file__).with_name("saved").glob("*.yaml")), ids=lambda path: path.stem)
-def test_a_scenario_of_an_earlier_generator_that_was_once_misjudged_passes(path):
+def test_a_scenario_that_once_failed_passes(path):
     assert play(from_yaml(path.read_text(), path.name)).finding is None
 
 

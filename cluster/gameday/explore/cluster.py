@@ -302,14 +302,14 @@ class ExploredCluster(SimulatedDatabase):
                 return host.name
         return None
 
-    def whole(self, *, under_load: bool = False) -> bool:
-        """Whether every group has one leader and all its voters, caught up."""
+    def whole(self, *, under_load: bool = False, with_learners: bool = False) -> bool:
+        """Whether every group has one leader and all its voters, caught up, and no learner unless that is allowed."""
         groups, there = self.by_group(), self._catalog()
         if there is None or any(name not in groups for name in self.watch.groups if name in there.groups):
             return False
         return all(
             is_whole(found, VOTERS if found[0].spec.table else self.scenario.admins, LAG_SLOTS * under_load)
-            and not any(r.group.config.learners for r in found if r.serving)
+            and (with_learners or not any(r.group.config.learners for r in found if r.serving))
             for found in groups.values()
         )
 

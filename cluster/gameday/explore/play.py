@@ -64,7 +64,7 @@ PROGRESS, RECOVERY, QUIET, BUG, ASSERTION, LIVELOCK, AGREE, TABLES, EXPIRY, REST
 
 PROPERTIES: Final[dict[str, str]] = {
     PROGRESS: f"a healed quorum leads every group and acknowledges writes, transactions too, within {PROGRESS_S:g} s",
-    RECOVERY: f"a healed cluster has all voters of every group within {SETTLE_S:g} s",
+    RECOVERY: f"a healed cluster has all voters of every group within {SETTLE_S:g} s, and its moves come to an end",
     QUIET: f"a healed cluster has finished its transactions, tables, indexes and drains within {SETTLE_S:g} s",
     BUG: "no exception escapes a node's code",
     ASSERTION: "the protocol's own assertions hold",
@@ -270,11 +270,12 @@ def _recovery(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | Non
     short = ""
     try:
         if scenario.steady_load:
-            sim.run_until(lambda: cluster.whole(under_load=True), SETTLE_S, every_s=GLANCE_S)
+            repair.wait_until_whole(cluster, SETTLE_S, GLANCE_S, under_load=True)
         cluster.set_load(0)
-        sim.run_until(cluster.whole, SETTLE_S, every_s=GLANCE_S)
+        repair.wait_until_whole(cluster, SETTLE_S, GLANCE_S)
     except ConditionNotMet:
-        short = f"{SETTLE_S:g} s after the healing{', under load' if cluster.rate else ''}: {_shortfall(cluster)}"
+        load = ", under load" if cluster.rate else ""
+        short = f"{sim.now - healed_s:.0f} s after the healing{load}: {_shortfall(cluster)}"
     if text := repair.repeated_copies(cluster, healed_s):
         return Finding("one-copy", text, sim.now)
     if short:

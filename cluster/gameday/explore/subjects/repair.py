@@ -6,10 +6,12 @@ Redundancy hides a bug in repair until a second fault meets it. These checks nee
 from __future__ import annotations
 
 from collections import Counter
+from math import inf
 from typing import Final
 
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults
+from cluster.sim.simulation import ConditionNotMet
 
 DAMAGE_EVENTS: Final = ("tree-damage", "replica-damage", "replica-quarantined")
 COPIES_MAX: Final = 3
@@ -17,6 +19,38 @@ COPIES_MAX: Final = 3
 STALL_S: Final = 15.0
 """Longer than the last follower waits for the others to upload a segment."""
 LOOK_S: Final = 0.25
+MOVING_ROUNDS_MAX: Final = 3
+"""Replicas that are still moving after so many times the limit are taken to go round in circles."""
+JOINT_S: Final = 2.0
+"""A move ends with a joint configuration, during which a group does not count as having its voters."""
+
+
+def wait_until_whole(cluster: ExploredCluster, limit_s: float, every_s: float, *, under_load: bool = False) -> None:
+    """Wait until every group has its voters and no learner, or raise :class:`ConditionNotMet`.
+
+    Filling added nodes over slow links may take longer than ``limit_s``. That costs no copy, so the wait is repeated
+    if all voters are there and a move has ended meanwhile."""
+    sim = cluster.sim
+    had_voters_s = -inf
+
+    def is_whole() -> bool:
+        nonlocal had_voters_s
+        if not cluster.whole(under_load=under_load, with_learners=True):
+            return False
+        had_voters_s = sim.now
+        return cluster.whole(under_load=under_load)
+
+    for round_number in range(1, MOVING_ROUNDS_MAX + 1):
+        moves = sim.count("replacement-done")
+        try:
+            sim.run_until(is_whole, limit_s, every_s=every_s)
+        except ConditionNotMet:
+            has_voters = sim.now - had_voters_s <= JOINT_S
+            has_moved = sim.count("replacement-done") > moves
+            if not has_voters or not has_moved or round_number == MOVING_ROUNDS_MAX:
+                raise
+        else:
+            return
 
 
 def false_damage(faults: ExploredFaults) -> str:

@@ -44,6 +44,15 @@ def places(config: Configuration, well: Collection[int], lost: int, open_zones: 
     return tuple(zone for zone in zones if zone in open_zones) or tuple(sorted(open_zones)[:1])
 
 
+def awaited(config: Configuration, well: Collection[int], made: Sequence[Member]) -> list[Member]:
+    """Those of the log replicas ``made`` for an absent voter that are still to join.
+
+    One that votes has joined. It would otherwise pass for the successor of another that is lost right afterwards."""
+    lost = absent(config, well)
+    usable = [member for member in made if member.stands_for == lost and member.replica in well]
+    return [member for member in usable if not config.votes(member.replica)]
+
+
 def droppable(acked: Mapping[int, int], well: Collection[int], base: int, archived: int | None) -> int:
     """The slot up to which log replicas may trim their log. ``acked``: each voting storage replica's last durable slot;
     ``base``: how far the leader has trimmed; ``archived``: None if there is no archive.

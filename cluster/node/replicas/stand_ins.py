@@ -21,7 +21,7 @@ from cluster.core import formats
 from cluster.core.paxos.configuration import Configuration, Member, log_replica_id
 from cluster.core.paxos.errors import Busy, ChangeRefused, NotLeader
 from cluster.core.paxos.messages import Snapshot
-from cluster.core.paxos.standing_in import absent, droppable, next_change, places
+from cluster.core.paxos.standing_in import absent, awaited, droppable, next_change, places
 from cluster.node import calls
 from cluster.node.rpc import Responder, RpcError
 
@@ -159,7 +159,7 @@ class StandIns:
         config, case = replica.group.config, self._cases.setdefault(replica.spec.group, ShortGroup())
         well = self._well(replica)
         lost = absent(config, well)
-        case.ready = [m for m in case.ready if m.stands_for == lost and m.replica in well]
+        case.ready = awaited(config, well, case.ready)
         if lost and not case.ready and self._long_enough(config, well):
             case.ready = await self._make(replica, well, lost)
         return self._propose(replica, well, case)

@@ -18,7 +18,7 @@ from cluster.core.paxos.configuration import (
 )
 from cluster.core.paxos.errors import ChangeRefused
 from cluster.core.paxos.quorum import Quorum
-from cluster.core.paxos.standing_in import absent, droppable, next_change, places
+from cluster.core.paxos.standing_in import absent, awaited, droppable, next_change, places
 
 A, B, C = (Member(i, f"storage-{z}1", z, f"{z}1") for i, z in enumerate("abc", start=1))
 GROUP = Configuration((A, B, C))
@@ -102,6 +102,13 @@ def test_a_log_replica_that_is_lost_is_replaced() -> None:
     config = carried_out(config, next_change(config, well | {another.replica}, set(), (another,)))
     config = carried_out(config, next_change(config, well | {another.replica}, {another.replica}, (another,)))
     assert set(config.voters) == {A, C, LC, another}
+
+
+def test_one_that_has_joined_does_not_pass_for_the_successor_of_a_lost_one() -> None:
+    assert awaited(GROUP, {1, 3, LA.replica, LC.replica}, (LA, LC)) == [LA, LC]
+    assert awaited(GROUP, {1, 3, LC.replica}, (LA, LC)) == [LC]
+    assert awaited(GROUP, {1, 2, 3, LA.replica, LC.replica}, (LA, LC)) == []
+    assert awaited(with_zone_b_dark(), {1, 3, LC.replica}, (LA, LC)) == []
 
 
 def test_nobody_stands_in_where_one_storage_replica_alone_is_well() -> None:

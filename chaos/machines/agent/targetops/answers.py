@@ -66,7 +66,6 @@ def intercept_answers(
         while network is None or alive(network):
             due_in_s = interceptor.advance(boot_clock()) or IDLE_S
             readable, _, _ = select.select([queue.socket, inquiries], [], [], min(due_in_s, IDLE_S))
-            interceptor.advance(boot_clock())
             _take_packets(queue, interceptor)
             if inquiries in readable:
                 with contextlib.suppress(OSError), inquiries.accept()[0] as inquiry:
@@ -79,6 +78,8 @@ def intercept_answers(
 
 def _take_packets(queue: AnswerQueue, interceptor: Interceptor) -> None:
     for packet in queue.arrived():
+        # A delay counts from this reading of the clock. An earlier one could precede the packet, and shorten it.
+        interceptor.advance(boot_clock())
         segment = read_segment(packet.beginning, packet.length)
         if segment is None:
             queue.release(packet.id)

@@ -41,7 +41,7 @@ LATE_S = 3.0
 
 
 class Scene(NamedTuple):
-    """Servers that all answer in one way, and the timeout that all users have."""
+    """Servers that all answer in one way, and the timeout of users that read the body."""
 
     url: str
     unix_socket: str
@@ -152,6 +152,8 @@ TIMEOUTS = (
     (up, "CALL_TIMEOUT_S"),
     (embedded, "ANSWER_S"),
     (engine, "ASK_TIMEOUT_S"),
+)
+HEAD_TIMEOUTS = (
     (observers, "ANSWER_S"),
     (bucket, "ANSWER_S"),
     (worker, "API_S"),
@@ -161,8 +163,12 @@ TIMEOUTS = (
 @pytest.fixture
 def scene(way: Way, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Scene]:
     timeout_s = SHORT_S if way.slow else LONG_S
+    # Users that never read the body must accept a good head at once. A short timeout would only fail them if busy.
+    head_timeout_s = timeout_s if way.broken == "head" else LONG_S
     for module, name in TIMEOUTS:
         monkeypatch.setattr(module, name, timeout_s)
+    for module, name in HEAD_TIMEOUTS:
+        monkeypatch.setattr(module, name, head_timeout_s)
     home = tmp_path_factory.mktemp("web")
     authority, tls = certificate(home)
     authority.rename(home / "ca.crt")

@@ -666,7 +666,8 @@ class World:
         }
         caught_up = {m.replica for m in config.learners if group.acked(m.replica) + 20 >= group.last_slot}
         lost = standing_in.absent(config, well)
-        ready = [m for m in self.ready if m.stands_for == lost and m.replica in well | {m.replica for m in self.ready}]
+        joining = {m.replica for m in self.ready if not config.votes(m.replica)}
+        ready = standing_in.awaited(config, well | joining, self.ready)
         if lost and not ready:
             ready = self.ready = self.made_ready(node, config, well, lost)
         change = standing_in.next_change(config, well, caught_up, ready)

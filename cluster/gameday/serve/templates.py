@@ -15,7 +15,10 @@ SIMPLE = "AWS::Serverless::SimpleTable"
 TYPES = ("AWS::DynamoDB::Table", "AWS::DynamoDB::GlobalTable", SIMPLE)
 INDEXES = ("GlobalSecondaryIndexes", "LocalSecondaryIndexes")
 USED = ("KeySchema", "AttributeDefinitions", "PrimaryKey", "StreamSpecification", "TimeToLiveSpecification")
-FORMS = "Give a CloudFormation or SAM template, or the output of aws dynamodb describe-table."
+FORMS = (
+    "Give a CloudFormation or SAM template, or the output of aws dynamodb describe-table. "
+    "A file of items needs the name of its table: TABLE=FILE."
+)
 
 
 class _Loader(yaml.SafeLoader):
@@ -32,13 +35,17 @@ def tables_in(name: str, data: bytes) -> list[Table]:
     """The tables that a file defines, all on demand, so that seeding is not throttled. Raises :class:`InputError`."""
     try:
         document = json.loads(data) if data.lstrip().startswith(b"{") else yaml.load(data, _Loader)
+        if not isinstance(document, dict):
+            raise InputError(f"{name} defines no table", hint=FORMS)
         if "Resources" not in document:
             return [_table(document.get("Table") or document.get("TableDescription") or document, {})]
         defaults = {key: it["Default"] for key, it in (document.get("Parameters") or {}).items() if "Default" in it}
         resources = document["Resources"].items()
         tables = [_resource(key, it, defaults) for key, it in resources if "Type" in it and it["Type"] in TYPES]
+    except KeyError as error:
+        raise InputError(f"{name} is not understood: {error} is missing", hint=FORMS) from error
     except (yaml.YAMLError, ValueError, LookupError, TypeError, AttributeError) as error:
-        raise InputError(f"{name} is not understood ({type(error).__name__}: {error})", hint=FORMS) from error
+        raise InputError(f"{name} is not understood: {error}", hint=FORMS) from error
     if not tables:
         raise InputError(f"{name} defines no table", hint=FORMS)
     return tables

@@ -58,8 +58,11 @@ def test_a_described_table_is_seeded_and_a_bad_seed_creates_nothing(database, se
     with server.database() as other:
         with pytest.raises(BlackstartError, match="no table orders"):
             other.seed(described, items={"orders": PROJECT / "orders.csv"})
-        with pytest.raises(BlackstartError, match="is not understood"):
+        with pytest.raises(BlackstartError, match=r"(?s)defines no table.*TABLE=FILE"):
             other.seed(PROJECT / "orders.csv")
+        (tmp_path / "item.json").write_text('{"pk": "one"}')
+        with pytest.raises(BlackstartError, match="'TableName' is missing"):
+            other.seed(tmp_path / "item.json")
         other.seed(described)
         assert other.snapshot()[TABLE]["definition"] == database.snapshot()[TABLE]["definition"]
 

@@ -106,8 +106,15 @@ class Startup:
                 trouble = "it does not listen yet"
                 unready.add(name)
             if trouble and time.monotonic() > self._up_at[name] + 2 * STABLE_S:
-                self._sandbox.say(f"waiting for {name}: {trouble}")
+                self._say_why(name, trouble)
         return unready
+
+    def _say_why(self, name: str, trouble: str) -> None:
+        """With the last line of a service that has exited: its restarts take a minute to be given up."""
+        _, log = self._last_exit.get(name, ("", ""))
+        self._sandbox.say(f"waiting for {name}: {trouble}")
+        if log:
+            self._sandbox.say(log.splitlines()[-1])
 
     def _help_to_start(self, name: str, container: Inspected, trouble: str) -> None:
         """Start a container again that has exited, or give up on it."""

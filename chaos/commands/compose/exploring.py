@@ -165,6 +165,7 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
             make_directory(directory)
             for name, text in texts.items():
                 (directory / name).write_text(text, encoding="utf-8")
+        subject.say("starting the copy afresh")
         runner.restart()  # as for every later play: discovery has written to it
         yield Place(CopyEnvironment(runner, path), path, _checked(targets_on("copy", path), path))
 

@@ -192,6 +192,15 @@ class Writer(HttpUser):
         assert all(part in text for part in ("even without a fault", "Unsupported method", "PUT /notes", "/nodes"))
 
 
+def test_a_service_that_keeps_restarting_shows_its_last_line_meanwhile(project):
+    write(project, web=notes() | {"command": ["python3", "-c", "raise SystemExit('no configuration')"]})
+    process = project.blackstart.start("audit", "--out=out")
+    wait_until(lambda: "web | no configuration" in project.blackstart.said(), 300, project.blackstart.said)
+    process.send_signal(signal.SIGINT)
+    process.wait()
+    assert "does not start" not in project.blackstart.said()
+
+
 def test_a_budget_names_what_it_leaves(project):
     code, _, result = audit(project, "--budget=10s", web=notes())
     (left,) = [gap["why"] for gap in result["untested"]]

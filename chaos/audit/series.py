@@ -173,12 +173,16 @@ def selected(experiments: Sequence[Experiment], only: Sequence[str], layout: Lay
     return wanted
 
 
+def unmatched(experiments: Sequence[Experiment], only: Sequence[str]) -> list[str]:
+    """The patterns of ``--only`` that match nothing."""
+    return [pattern for pattern in only if not any(experiment.matches(pattern) for experiment in experiments)]
+
+
 def refuse_unmatched(experiments: Sequence[Experiment], only: Sequence[str]) -> None:
     """Raise :class:`InputError` for a pattern of ``--only`` that matches nothing."""
-    for pattern in only:
-        if not any(experiment.matches(pattern) for experiment in experiments):
-            hint = "Give a fault, a service or an experiment, such as pause, db or cut:web:db; --dry-run lists them."
-            raise InputError(f"--only {pattern} matches no experiment", hint=hint)
+    if patterns := unmatched(experiments, only):
+        hint = "Give a fault, a service or an experiment, such as pause, db or cut:web:db; --dry-run lists them."
+        raise InputError(f"--only {patterns[0]} matches no experiment", hint=hint)
 
 
 def refuse_inconceivable(services: Sequence[str], only: Sequence[str]) -> None:

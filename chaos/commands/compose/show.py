@@ -16,7 +16,7 @@ from chaos.audit.data.stores import kind_by_image
 from chaos.audit.load import entries
 from chaos.audit.model import Layout, Traffic
 from chaos.audit.playbooks import duration_s
-from chaos.audit.series import Experiment, selected, series
+from chaos.audit.series import Experiment, selected, series, unmatched
 from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console
@@ -26,6 +26,7 @@ from reports.audit.result import KINDS, Audit, Finding, ServiceInfo
 from reports.phrases import counted
 
 ESTIMATED = "This is read from the Compose file. The audit goes by the ports, connections and files that it sees."
+UNMATCHED = "matches no experiment of this plan. Unless the running copy shows one, the audit will refuse it."
 
 
 def _print(out: Console, text: str, style: str = "") -> None:
@@ -35,6 +36,8 @@ def _print(out: Console, text: str, style: str = "") -> None:
 
 def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, *, as_json: bool) -> None:
     experiments = selected(series(layout), only, layout)
+    for pattern in unmatched(experiments, only):
+        _print(console(), f"warning: --only {pattern} {UNMATCHED}", "yellow")
     planned = {experiment: duration_s(experiment, layout, limits.timeout_s) for experiment in experiments}
     project, total_s = subject.project, sum(planned.values())
     copied = _copied(subject)

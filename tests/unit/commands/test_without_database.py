@@ -9,6 +9,7 @@ import pytest
 
 from chaos.commands.registry import BUILT_IN
 from tests.helpers.blackstart import Blackstart
+from tests.helpers.programs import needs
 
 pytestmark = pytest.mark.long
 STALE_READ = [("write", 1, 1), ("write", 2, 2), ("read", None, 1)]
@@ -42,6 +43,15 @@ def test_check_finds_a_stale_read(blackstart, tmp_path):
     write_history(tmp_path / "history.json")
     code, result = blackstart.call("check", "history.json", "--model", "linearizable", "--json")
     assert (code, "no-order" in json.dumps(result)) == (1, True), blackstart.said()
+
+
+@needs("docker-compose")
+def test_a_dry_run_of_an_audit_names_the_pattern_that_selects_nothing(blackstart, tmp_path):
+    (tmp_path / "compose.yaml").write_text("services: {web: {image: shop}}")
+    code, plan = blackstart.call("audit", "--dry-run", "--only=alerts,crash", "--json")
+    assert (code, [experiment["name"] for experiment in plan["experiments"]]) == (0, ["crash:web"])
+    assert "--only alerts matches no experiment" in blackstart.said()
+    assert "--only crash" not in blackstart.said()
 
 
 def test_a_playbook_for_the_database_is_refused_with_the_way_out(blackstart):

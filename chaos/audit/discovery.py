@@ -129,6 +129,7 @@ class Discovery:
         traffic = finder.traffic
         trials = Trials(self._sandbox, partial(orders_for, self._sandbox, traffic))
         if traffic.journeys:
+            self._sandbox.say("trying the journeys")
             traffic = trials.proven(traffic, self.gaps)
             finder.follow_entries()  # a journey's setup may have done what the front page has asked for
         ports_in_use = {
@@ -181,6 +182,7 @@ class Discovery:
     def _play_baseline(self) -> None:
         """A route of the audit's own choice may fail under load, as at a rate limit. The load then goes without it."""
         layout = self._runner.layout
+        self._sandbox.say("watching the copy without a fault")
         self.baseline = self._runner.play(Experiment("baseline"), 1.0)
         routes = urls.routes_of(list(layout.traffic.urls))
         failing = {url for route, url in routes.items() if errors_of(self.baseline.requests.get(route, ()))}
@@ -263,10 +265,9 @@ class Discovery:
         self.gaps += gaps.of_load(layout, declared_links(self._sandbox.project))
 
     def _look_at_monitoring(self) -> None:
-        # No load reaches these servers, and no journey could judge their data.
         for number, gap in enumerate(self.gaps):
             if not self._sandbox.servers.keys().isdisjoint(gap.what.split(":")[1:]):
-                self.gaps[number] = gap._replace(is_optional=True)
+                self.gaps[number] = gaps.of_monitoring(gap)
         found = find_monitoring(self._sandbox, self._runner.layout)
         if isinstance(found, Gap):
             self.gaps.append(found)

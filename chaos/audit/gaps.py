@@ -120,6 +120,12 @@ def of_database(name: str, path: str, why: str) -> Gap:
     return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", _on_volume(name))
 
 
+def of_monitoring(gap: Gap) -> Gap:
+    """A gap of Prometheus or Alertmanager, without its advice: no load reaches them, and no journey their data."""
+    fact, _, _ = gap.why.partition("; ")
+    return gap._replace(why=f"{fact}, which is usual for monitoring", is_optional=True)
+
+
 def advice_for(name: str) -> str:
     """What to add so that the load reaches a service."""
     return f"add a --url or a --journey that uses {name}"

@@ -7,7 +7,7 @@ import pytest
 
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
-from chaos.audit import scaffold
+from chaos.audit import gaps, scaffold
 from chaos.audit.analysis import Analysis, can_hang
 from chaos.audit.data.stores import kind_by_image, logins, safe_command
 from chaos.audit.explaining import usual_shapes
@@ -181,6 +181,11 @@ def test_a_dry_run_takes_a_path_whose_host_is_not_yet_known():
     layout = replace(LAYOUT, traffic=Traffic(LAYOUT.traffic.ports, ("/info",)))
     assert can_hang(PAUSE, layout)
     assert not can_hang(Experiment("pause", "client"), layout)
+
+
+def test_no_journey_is_advised_for_the_data_of_monitoring():
+    gap = gaps.of_monitoring(gaps.of_volume("prometheus", "/prometheus", is_optional=False)).as_untested(())
+    assert (gap.blocks, "/prometheus" in gap.why, "--journey" in gap.why) == (False, True, False)
 
 
 def test_a_finding_quotes_no_line_that_the_service_always_prints():

@@ -7,6 +7,7 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
+from blackstart._shared.documents.schema import EXACT
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 
 DURATION_MAX_S = 7 * 86_400.0
@@ -36,6 +37,8 @@ def _compiles(value: str) -> str:
 
 
 Regex = Annotated[str, AfterValidator(_compiles)]
+Exact = Annotated[str, Field(json_schema_extra=EXACT)]
+"""Text such as a path or a label, in which a variable without a value is a mistake."""
 
 
 def as_selectors(value: Any) -> Any:

@@ -6,6 +6,7 @@ from pydantic import Field, ValidationError, model_validator
 
 from blackstart.errors import InputError
 from blackstart.options import Strict
+from chaos.faults.fields import Exact
 
 NAMESPACE = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 
@@ -13,7 +14,7 @@ NAMESPACE = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 class Kubernetes(Strict):
     """Where the pods are. Nothing outside the namespace is ever a target."""
 
-    context: str = Field(min_length=1, description="of the kubeconfig; the current one is never assumed")
+    context: Exact = Field(min_length=1, description="of the kubeconfig; the current one is never assumed")
     namespace: str = Field(pattern=NAMESPACE)
     kubeconfig: str | None = Field(default=None, description="by default $KUBECONFIG, or ~/.kube/config")
     image: str | None = Field(default=None, description="Blackstart's image, for agents, load and canaries")

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
 from blackstart.options import Strict
-from chaos.faults.fields import Duration, Regex
+from chaos.faults.fields import Duration, Exact, Regex
 
 ADDRESS = "{address}"
 """Placeholder for the address of the probed node."""
@@ -33,7 +33,7 @@ def as_words(value: Any) -> Any:
     return shlex.split(value) if isinstance(value, str) else value
 
 
-Url = Annotated[str, AfterValidator(as_url)]
+Url = Annotated[Exact, AfterValidator(as_url)]
 Words = Annotated[
     list[str],
     Field(min_length=1),

@@ -9,6 +9,9 @@ from typing import Any
 Shape = dict[str, Any]
 """One way in which a schema lets a value be; a place may allow several."""
 
+EXACT: Shape = {"$comment": "a variable in it must have a value"}
+"""Marks a string that a program uses as it is. Strict validators would refuse a keyword of our own."""
+_NOT_PROSE = {"pattern", "enum", *EXACT}
 _JSON = {str: "string", bool: "boolean", int: "integer", float: "number"}
 
 
@@ -82,8 +85,8 @@ def kinds(shapes: Iterable[Shape]) -> set[str]:
 
 
 def is_prose(shapes: Sequence[Shape]) -> bool:
-    """Whether these subschemas allow only free text for people: a string without a pattern or an enum."""
-    return bool(shapes) and all(s.get("type") == "string" and not s.keys() & {"pattern", "enum"} for s in shapes)
+    """Whether these subschemas allow only free text, for people or for a shell."""
+    return bool(shapes) and all(shape.get("type") == "string" and _NOT_PROSE.isdisjoint(shape) for shape in shapes)
 
 
 def spelled(text: str, shapes: Iterable[Shape]) -> str:

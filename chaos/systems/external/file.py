@@ -23,7 +23,7 @@ from blackstart.options import Strict
 from blackstart.plugins import NAME_PATTERN
 from chaos.alerts.settings import Server, or_url
 from chaos.errors import FileProblems
-from chaos.faults.fields import Duration, Selectors
+from chaos.faults.fields import Duration, Exact, Selectors
 from chaos.kubernetes.settings import Kubernetes
 from chaos.playbook.load import SELECTOR
 from chaos.playbook.questions import ADDRESS, Question, Url, Words, as_url
@@ -117,12 +117,12 @@ class TargetNode(Traits):
     service: str | None = Field(default=None, description="a service of the Compose project; by default, NAME")
     workload: str | None = Field(default=None, description="on Kubernetes, such as statefulset/etcd; by default, NAME")
     container: str | None = Field(default=None, description="alternatively, a container's name; of a pod, which one")
-    labels: dict[str, str] = Field(default={}, description="alternatively, containers or pods with these labels")
+    labels: dict[str, Exact] = Field(default={}, description="alternatively, containers or pods with these labels")
     ssh: str | None = Field(default=None, pattern=r"^\w[\w@:./-]*$", description="alternatively, a host, as for ssh")
     address: IPv4Address | None = Field(
         default=None, description="the address that peers use, if not the SSH address; also with 'machine'"
     )
-    settings: dict[str, str] = Field(default={}, description="with 'machine': settings for its plug-in")
+    settings: dict[str, Exact] = Field(default={}, description="with 'machine': settings for its plug-in")
     az: Word | None = Field(default=None, description="its zone; else the label blackstart.az, else a zone of its own")
     rack: Word | None = Field(default=None, description="else the label blackstart.rack")
     role: Word | None = Field(default=None, description="else the label blackstart.role, else NAME")
@@ -141,9 +141,9 @@ class OwnLoad(Strict):
     ports: dict[str | int, Annotated[str, Field(pattern=r"^[^:]+:\d{1,5}$")]] = Field(
         default={}, description="send the load for a port of localhost to ROLE:PORT, and refuse all other connections"
     )
-    aliases: list[str] = Field(default=[], description="with ports: host names that stand for localhost")
+    aliases: list[Exact] = Field(default=[], description="with ports: host names that stand for localhost")
     locustfile: str | None = Field(default=None, description="instead of client: any locustfile")
-    journey: list[str] = Field(
+    journey: list[Exact] = Field(
         default=[], max_length=JOURNEYS_MAX, description="instead of client, and beside any urls: journey files"
     )
     host: str | None = Field(
@@ -227,7 +227,7 @@ class TargetFile(Strict):
 
     version: Literal[1] = Field(default=1, description="of this format")
     compose: str | None = Field(default=None, min_length=1, description="only containers of this Compose project")
-    labels: dict[str, str] = Field(default={}, description="only containers with all these labels")
+    labels: dict[str, Exact] = Field(default={}, description="only containers with all these labels")
     kubernetes: Kubernetes | None = None
     ssh_config: str | None = Field(default=None, description="for hosts: a file to use instead of ~/.ssh/config")
     spare: list[Spared] = Field(

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
+from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from chaos.machines.claims import GAME_DAY, Use
@@ -94,6 +95,21 @@ def test_mistakes_in_the_file_are_named(tmp_path: Path, text: str, said: str) ->
     (tmp_path / "t.yaml").write_text(text)
     with pytest.raises(InputError, match=said):
         file.load(tmp_path / "t.yaml")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{machine: acme.processes, nodes: {one: {settings: {directory: '${FORGOTTEN}'}}}}",
+        "{labels: {stack: '${FORGOTTEN}'}}",
+        "{kubernetes: {context: '${FORGOTTEN}', namespace: shop}, nodes: {web: {}}}",
+        "{compose: shop, load: {urls: ['http://localhost/${FORGOTTEN}']}}",
+    ],
+)
+def test_a_setting_with_a_variable_that_has_no_value_is_refused(tmp_path, text):
+    (tmp_path / "t.yaml").write_text(text)
+    with pytest.raises(InputError, match="FORGOTTEN has no value"):
+        file.load(tmp_path / "t.yaml", Variables())
 
 
 def test_promises_without_evidence_are_refused() -> None:

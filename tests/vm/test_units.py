@@ -81,7 +81,11 @@ def confirmed(fault):
 
 @pytest.mark.parametrize("kind", [it for it in (*revertible(), "bit-rot") if it != "disk-read-only"])
 def test_each_fault_is_confirmed_and_reverted(hosts, kind):
-    assert ("netem" in confirmed(inject(hosts, kind))) == (kind in ("latency", "bandwidth", "packet-duplication"))
+    fault = inject(hosts, kind)
+    if faults()[kind].builds_up:  # it needs a request to hit
+        request = {"address": hosts.address("a"), "port": 7000, "talk": "GET / HTTP/1.1\r\n\r\n"}
+        hosts.host_of("b").call("reach", network=None, timeout_s=10, **request)
+    assert ("netem" in confirmed(fault)) == (kind in ("latency", "bandwidth", "packet-duplication"))
 
 
 @pytest.mark.parametrize("kind", ["latency", "partition"])

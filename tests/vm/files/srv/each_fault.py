@@ -37,6 +37,9 @@ def main():
                 effects = [("refused", str(error))]
             else:
                 (fault := nemesis.prepare(kind, "f0", spec)).inject()
+                if faults()[kind].builds_up:  # it needs a request to hit
+                    request = {"address": machine.address("a"), "port": 7000, "talk": "GET / HTTP/1.1\r\n\r\n"}
+                    machine.host_of("b").call("reach", network=machine.identity("b"), timeout_s=10, **request)
                 effects = [fault.verify(), *filter(None, [fault.heal()])]
             if (after := condition()) != before:
                 effects.append(("not reverted", f"{before} became {after}"))

@@ -53,6 +53,8 @@ class DiskScrub:
         A caller that comes during a round waits for its end, and hurries it if it has no limit itself. It is told of
         what that round still found, too: its own finds none of it, as it is being mended.
         """
+        # Renewing a damaged log would retire the votes of the replicas that have not been restored yet.
+        await self._host.recovered.wait()
         before = self._bad
         urgent = bytes_per_s == NO_LIMIT
         self._hurried += urgent

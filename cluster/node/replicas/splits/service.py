@@ -253,6 +253,7 @@ class SplitService:
     async def _secure(self, sender: str, split: Split) -> list[tuple[str, int]]:
         """Make the rows inherited in a split durable; return the local children that no longer need their parent."""
         self._allow(sender)
+        await self._host.recovered.wait()  # a checkpoint trims log, which must have been restated first
         sound = [child for child in self._children(split) if child.birth is not None and not child.damaged]
         for child in sound:
             await self._host.trees.checkpoint(child)

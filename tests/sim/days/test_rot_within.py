@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.sim.disk import DiskProfile
 from cluster.store.anatomy import Extent, tree_extents
@@ -37,6 +38,15 @@ def flip(db: SimDatabase, replica: Replica, kind: str) -> Extent:
     return page
 
 
+def flip_in_the_log(db: SimDatabase, node: str) -> str:
+    """Flip a bit in a node's oldest log segment, and return its name."""
+    contents = db.sim.nodes[node].disk.memory.log.contents
+    name = next(name for name in sorted(contents) if name.startswith("wal-0"))
+    for data in (contents[name].data, contents[name].durable):
+        data[len(data) // 2] ^= 1
+    return name
+
+
 def test_a_giver_that_meets_a_bad_page_gives_none_of_it_and_mends_itself() -> None:
     db, leader, (other, third) = settled()
     page = flip(db, leader, "leaf of a table")
@@ -68,10 +78,7 @@ def test_who_asks_during_a_slow_round_is_told_what_that_round_still_finds() -> N
     me = leader.host.name
     slow = db.sim.ask(me, "scrub-disk", {"bytes_per_s": 1000}, 100.0)
     db.sim.run_for(1)
-    contents = db.sim.nodes[me].disk.memory.log.contents
-    name = next(name for name in sorted(contents) if name.startswith("wal-0"))
-    for data in (contents[name].data, contents[name].durable):
-        data[len(data) // 2] ^= 1
+    flip_in_the_log(db, me)
     assert not slow.done()
     assert db.sim.call(me, "scrub-disk", {}, 20.0)["bad"] >= 1
     assert slow.result()["bad"] >= 1
@@ -80,10 +87,7 @@ def test_who_asks_during_a_slow_round_is_told_what_that_round_still_finds() -> N
 def test_a_log_that_rots_costs_no_vote_while_its_node_lives() -> None:
     db, leader, _ = settled()
     me = leader.host.name
-    contents = db.sim.nodes[me].disk.memory.log.contents
-    name = next(name for name in sorted(contents) if name.startswith("wal-0"))
-    for data in (contents[name].data, contents[name].durable):
-        data[len(data) // 2] ^= 1
+    name = flip_in_the_log(db, me)
     assert db.sim.call(me, "scrub-disk", {}, 10.0)["bad"] >= 1
     assert db.sim.count("log-renewed", node=me) == 1
     assert name not in db.sim.nodes[me].disk.memory.log.contents
@@ -93,6 +97,30 @@ def test_a_log_that_rots_costs_no_vote_while_its_node_lives() -> None:
     db.sim.run_for(5)
     assert db.sim.count("replica-quarantined") == 0
     assert [(r.name, r.result) for r in db.finish() if r.result != "ok"] == []
+
+
+def test_a_scrub_during_recovery_costs_no_vote(monkeypatch) -> None:
+    db, leader, _ = settled()
+    me, restore = leader.host.name, ReplicaHost._restore
+    groups = {replica.spec.group for replica in db.replicas(me)}
+
+    async def slowly(host, *arguments):
+        await host.world.sleep(1.0)
+        await restore(host, *arguments)
+
+    def power_cycle():
+        db.power_off([me])
+        db.power_on([me])
+        db.sim.run_for(0.5)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(ReplicaHost, "_restore", slowly)
+        power_cycle()
+        flip_in_the_log(db, me)
+        assert db.sim.call(me, "scrub-disk", {}, 20.0)["bad"] >= 1
+    power_cycle()
+    assert {replica.spec.group for replica in db.replicas(me)} == groups
+    assert db.sim.count("replica-quarantined") == 0
 
 
 def test_a_replica_that_is_removed_during_a_checkpoint_is_not_said_to_be_damaged() -> None:

@@ -17,8 +17,6 @@ from cluster.topology import parse
 HERE = Path(__file__).parent
 TOPOLOGY = "{name: hosts, zones: {a: {a1: {storage: 3}}}, disks: {storage: 64M, autoadmin: 64M}}"
 FAKETIME = next(Path("/usr/lib").glob("*/faketime/libfaketime.so.1"), None)
-SYNC_S = 5.0
-"""How long the store may take for a write: it syncs to a disk that other tests keep busy."""
 START = [
     *("env", f"LD_PRELOAD={FAKETIME}", "FAKETIME_TIMESTAMP_FILE=/run/faketime", "FAKETIME_NO_CACHE=1"),
     *("FAKETIME_DONT_FAKE_MONOTONIC=1", sys.executable, "-IS", str(HERE / "service.py")),
@@ -58,9 +56,9 @@ class Lab:
         argv = ["nsenter", "-t", str(self.nodes[name].pid()), "-n", "-m", "sh", "-c", script]
         return subprocess.run(argv, capture_output=True, text=True, check=False).stdout
 
-    def ask(self, name: str, line: str, timeout_s: float = 0.5) -> str | None:
+    def ask(self, name: str, line: str) -> str | None:
         try:
-            with socket.create_connection((self.nodes[name].address, 7000), timeout_s) as connection:
+            with socket.create_connection((self.nodes[name].address, 7000), 0.5) as connection:
                 connection.sendall(f"{line}\n".encode())
                 return connection.recv(4096).decode() or None
         except OSError:
@@ -70,7 +68,7 @@ class Lab:
         """What a fault could have left."""
         script = """nft list ruleset; ls -A /run/data /run/blackstart*; grep /run/data /proc/mounts
             grep -vx +0 /run/faketime; cd /proc/$(cat /run/service.pid) && cat cgroup && grep 'open files' limits"""
-        return self.shell(name, script), self.ask(name, "works yes", SYNC_S) is not None
+        return self.shell(name, script), self.ask(name, "works yes") is not None
 
 
 @pytest.fixture(scope="module")

@@ -237,10 +237,11 @@ def test_a_fault_by_hand_outlasts_its_command_but_not_the_stop(lab, tmp_path, ca
 )
 def test_plan_refuses(lab, tmp_path, capsys, role, why):
     assert wait_until(lambda: lab.condition("a")[1], 20), "an earlier test may have left its store starting"
-    before = lab.condition("a")
+    before, _ = lab.condition("a")
     assert cli.run(["plan", str(DAY), "--targets", str(lab.targets(tmp_path, **role))]) == 2
     assert why in " ".join(capsys.readouterr().err.split())
-    assert lab.condition("a") == before
+    assert lab.condition("a")[0] == before
+    assert wait_until(lambda: lab.condition("a")[1], 20)  # one synced write may be late on a disk that tests share
 
 
 def log_in(lab, directory, ssh):

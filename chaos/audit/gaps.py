@@ -121,9 +121,10 @@ def of_database(name: str, path: str, why: str) -> Gap:
 
 
 def of_monitoring(gap: Gap) -> Gap:
-    """A gap of Prometheus or Alertmanager, without its advice: no load reaches them, and no journey their data."""
-    fact, _, _ = gap.why.partition("; ")
-    return gap._replace(why=f"{fact}, which is usual for monitoring", is_optional=True)
+    """A gap of Prometheus or Alertmanager. No load reaches them, and no journey could judge their data."""
+    fact, _, advice = gap.why.partition("; ")
+    why = fact if "--journey" in advice else gap.why
+    return gap._replace(why=why, is_optional=True)
 
 
 def advice_for(name: str) -> str:

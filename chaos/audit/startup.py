@@ -110,7 +110,7 @@ class Startup:
         return unready
 
     def _say_why(self, name: str, trouble: str) -> None:
-        """With the last line of a service that has exited: its restarts take a minute to be given up."""
+        """With the last line of a service that has exited: it is given up only after several restarts."""
         _, log = self._last_exit.get(name, ("", ""))
         self._sandbox.say(f"waiting for {name}: {trouble}")
         if log:

@@ -186,6 +186,7 @@ def test_a_dry_run_takes_a_path_whose_host_is_not_yet_known():
 def test_no_journey_is_advised_for_the_data_of_monitoring():
     gap = gaps.of_monitoring(gaps.of_volume("prometheus", "/prometheus", is_optional=False)).as_untested(())
     assert (gap.blocks, "/prometheus" in gap.why, "--journey" in gap.why) == (False, True, False)
+    assert gaps.of_monitoring(gaps.of_health("prometheus")).why.endswith("give it a healthcheck")
 
 
 def test_a_finding_quotes_no_line_that_the_service_always_prints():

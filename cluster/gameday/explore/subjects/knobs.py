@@ -12,7 +12,7 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "checkpoint_log_bytes": (500, 3000),
     "tail_step_bytes": (300, 1500),
     "tail_steps": (1, 2),
-    "snapshot_rows": (1, 4),
+    "snapshot_rows": (2, 4),
     "snapshot_look_s": (0.5, 2.0),
     "snapshot_log_bytes": (300, 3000),
     "parent_linger_s": (0.1, 0.5),

@@ -46,6 +46,9 @@ class Job(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True)
     item_bytes: int = 900
     put_every: int = 0
     """Of DynamoDB: one in so many requests is a put instead; 0: none is."""
+    per_second: float = 0.0
+    """Requests are due at this rate, and their latency counts from then, so that a stall delays all that are due
+    during it. 0: each is sent as soon as a connection is free."""
     table: str = "bench"
     access_key: str = "AK"
     secret_key: str = "SK"
@@ -94,10 +97,10 @@ class Loop:
         self.latency: Counter[int] = Counter()
         self.requests = self.errors = self.number = 0
         self.first_error: str | None = None
-        self.begin = self.end = 0.0
+        self.started = self.begin = self.end = 0.0
 
     def run(self) -> dict[str, Any]:
-        now = time.perf_counter()
+        self.started = now = time.perf_counter()
         self.begin = now + min(self.job.seconds * WARM_UP_SHARE, WARM_UP_MAX_S)
         self.end = self.begin + self.job.seconds
         cpu_s = [0.0]
@@ -128,6 +131,8 @@ class Loop:
         while (sent := time.perf_counter()) < self.end:
             self.number += 1
             request = self.make(endpoint, self.number)
+            if self.job.per_second:
+                sent = self._wait_until_due(self.number)
             if self.job.concurrency > 1:
                 # Each send may lose the core to the server that it wakes. All answers at hand are read first, or most
                 # users would be waiting in this process instead of at the servers.
@@ -140,6 +145,12 @@ class Loop:
             else:
                 self._count(sent, self.trouble(self.job.operation, response.status, response.body))
         connection.close()
+
+    def _wait_until_due(self, number: int) -> float:
+        due = self.started + number / self.job.per_second
+        while (early_s := due - time.perf_counter()) > 0:  # gevent's timers may fire early
+            gevent.sleep(early_s)
+        return due
 
     def _count(self, sent: float, error: str | None) -> None:
         done = time.perf_counter()

@@ -25,6 +25,9 @@ from loadgen.stats import percentile_ms
 
 SECONDS, TURNS = 600.0, 5
 ITEM_BYTES, KEYS, PARTITIONS = 4000, 10_000, 2
+LOAD = {"per_second": 120, "keys": KEYS, "item_bytes": ITEM_BYTES}
+"""A fixed rate, at which a third of two processors is idle."""
+CONNECTIONS = 12
 ECHO_S, LONG_S = 0.02, 0.05
 ETCD_SHARE = 0.2
 """Its turns are shorter, because it keeps every revision and would fill its disks."""
@@ -42,10 +45,9 @@ class Turns:
     spent: Counter[str] = field(default_factory=Counter)
 
     def take_one(self) -> None:
-        """Puts one at a time, which leaves processors idle."""
         cluster, before = self.running.cluster, spent_s({})
         with ThreadPoolExecutor(32) as pool:
-            load = pool.submit(closed_loop, self.running, "put", 1, self.turn_s, keys=KEYS, item_bytes=ITEM_BYTES)
+            load = pool.submit(closed_loop, self.running, "put", CONNECTIONS, self.turn_s, **LOAD)
             asking = [pool.submit(_echoes, cluster, name, load) for name in _storage_nodes(cluster)]
         for answers in asking:
             self.echoes_s += answers.result()

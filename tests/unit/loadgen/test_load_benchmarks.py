@@ -44,6 +44,15 @@ def test_the_closed_loop_counts_good_answers(operation: str) -> None:
     assert 20 <= result["p50_ms"] < 60
 
 
+def test_at_a_fixed_rate_the_wait_for_a_slow_server_counts_as_latency() -> None:
+    with standin("--secret", "AK=SK", "--delay", "0.02") as port:
+        shared = {"protocol": "dynamodb", "endpoints": (f"http://127.0.0.1:{port}",), "operation": "put", "seconds": 1}
+        spare = Loop(Job(**shared, concurrency=4, per_second=10)).run()
+        behind = Loop(Job(**shared, concurrency=1, per_second=1000)).run()
+    assert 0 < spare["requests"] <= 12
+    assert behind["p50_ms"] > 300  # each answer takes 20 ms
+
+
 @pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="nsenter wants root")

@@ -167,6 +167,7 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
     parser.add_argument("--only", help=f"parts to run, comma-separated, of {', '.join(PARTS + ON_REQUEST)}")
     parser.add_argument("--all", action="store_true", help="all usual parts, instead of one table against etcd")
     parser.add_argument("--against", metavar="COMMIT", help="that one table against an earlier release, not etcd")
+    parser.add_argument("--pairs", type=int, default=goals.PAIRS, help="of turns, for each row of that one table")
     parser.add_argument("--targets", default=TARGETS, help="for operations, comma-separated")
     parser.add_argument("--runtime", choices=("docker", "local"), help="where our cluster runs")
     parser.add_argument("--seconds", type=float, default=4.0, help="per cell of the table")
@@ -188,7 +189,7 @@ def main(argv: list[str] | None = None) -> None:
         peer: Target = Etcd()
         if arguments.against:
             peer = Release(arguments.against, arguments.runtime)
-        print(goals.summary(arguments.runtime, peer))
+        print(goals.summary(arguments.runtime, peer, arguments.pairs))
         return
     targets: dict[str, Target] = {"blackstart": Blackstart(arguments.runtime), "moto": Moto(), "etcd": Etcd()}
     report: dict[str, Any] = {"schema": 1, "cores": os.cpu_count(), "seconds": arguments.seconds}

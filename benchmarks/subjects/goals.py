@@ -100,11 +100,11 @@ def fill(running: Running) -> None:
     take_turn(running, "batch-write-25", 8, WARM_UP_S)
 
 
-def in_turns(load: Load, ours: Running, theirs: Running) -> tuple[list[Turn], list[Turn]]:
+def in_turns(load: Load, ours: Running, theirs: Running, pairs: int = PAIRS) -> tuple[list[Turn], list[Turn]]:
     """Our turns and theirs."""
     say(load.name)
     turns = []
-    for running in (ours, theirs) * PAIRS:
+    for running in (ours, theirs) * pairs:
         turns.append(take_turn(running, load.operation, load.concurrency, TURN_S))
         time.sleep(SETTLE_S if load.writes else 0.0)
     return turns[::2], turns[1::2]
@@ -153,7 +153,7 @@ def against_etcd(ours: Running) -> dict[str, str]:
         return rows | hollow_against_etcd(Hollow(ours.cluster), theirs)
 
 
-def summary(runtime: str | None, peer: Target) -> str:
+def summary(runtime: str | None, peer: Target, pairs: int = PAIRS) -> str:
     """One short table: our rate, the peer's, and the ratio."""
     if reason := peer.missing():
         raise SystemExit(f"benchmarks: {reason}; --all measures the rest without it")
@@ -164,7 +164,7 @@ def summary(runtime: str | None, peer: Target) -> str:
                 make_tables(running)
             fill(running)
         for load in LOADS:
-            a, b = ([turn.rate for turn in turns] for turns in in_turns(load, ours, theirs))
+            a, b = ([turn.rate for turn in turns] for turns in in_turns(load, ours, theirs, pairs))
             lines.append(f"{load.name:34} {median(a):10,.0f} {median(b):7,.0f} {median(map(truediv, a, b)):6.2f}")
     return "\n".join(lines)
 

@@ -25,9 +25,8 @@ from loadgen.stats import percentile_ms
 
 SECONDS, TURNS = 600.0, 5
 ITEM_BYTES, KEYS, PARTITIONS = 4000, 10_000, 2
-LOAD = {"per_second": 120, "keys": KEYS, "item_bytes": ITEM_BYTES}
-"""A fixed rate, at which a third of two processors is idle."""
 CONNECTIONS = 12
+"""For puts at a fixed rate."""
 ECHO_S, LONG_S = 0.02, 0.05
 ETCD_SHARE = 0.2
 """Its turns are shorter, because it keeps every revision and would fill its disks."""
@@ -44,10 +43,12 @@ class Turns:
     echoes_s: list[float] = field(default_factory=list)
     spent: Counter[str] = field(default_factory=Counter)
 
-    def take_one(self) -> None:
+    def take_one(self, per_second: float) -> None:
+        """Puts at a fixed rate; at 0, one at a time. That leaves processors idle, but a stall then delays only one."""
+        job = {"per_second": per_second, "keys": KEYS, "item_bytes": ITEM_BYTES}
         cluster, before = self.running.cluster, spent_s({})
         with ThreadPoolExecutor(32) as pool:
-            load = pool.submit(closed_loop, self.running, "put", CONNECTIONS, self.turn_s, **LOAD)
+            load = pool.submit(closed_loop, self.running, "put", CONNECTIONS if per_second else 1, self.turn_s, **job)
             asking = [pool.submit(_echoes, cluster, name, load) for name in _storage_nodes(cluster)]
         for answers in asking:
             self.echoes_s += answers.result()
@@ -68,7 +69,7 @@ class Turns:
         return f"{max(self.echoes_s) * 1000:.0f} ms; {long} of {len(self.echoes_s):,} over 50 ms"
 
 
-def figures(runtime: str | None, seconds: float = SECONDS) -> dict[str, str]:
+def figures(runtime: str | None, seconds: float = SECONDS, per_second: float = 0.0) -> dict[str, str]:
     rows: dict[str, str] = {}
     measured: dict[str, Turns] = {}
     with ExitStack() as stack:
@@ -85,7 +86,7 @@ def figures(runtime: str | None, seconds: float = SECONDS) -> dict[str, str]:
                 measured[target.name] = Turns(stack.enter_context(target.running()), total_s / TURNS)
         for number in range(1, TURNS + 1):
             for name, turns in measured.items():
-                turns.take_one()
+                turns.take_one(per_second)
                 say(f"turn {number} of {TURNS}: {name}")
     for name, turns in measured.items():
         rows[f"{name}: puts"] = turns.puts()
@@ -121,5 +122,6 @@ def _echoes(cluster: Any, node: str, load: Future[Any]) -> list[float]:
 
 
 if __name__ == "__main__":
-    for what, figure in figures(sys.argv[2], float(sys.argv[1])).items():
+    seconds, runtime, *rate = sys.argv[1:]
+    for what, figure in figures(runtime, float(seconds), *map(float, rate)).items():
         print(f"{what}: {figure}")

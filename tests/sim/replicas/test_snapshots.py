@@ -7,8 +7,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+import msgspec
 import pytest
 
+from cluster.core.partition import machine
 from cluster.core.partition.memtable import SEALED_MAX
 from cluster.core.paxos.group import Group
 from cluster.node.config import Limits
@@ -346,7 +348,9 @@ def backlog(replica):
 
 @pytest.mark.parametrize("slow", ["leader", "followers"])
 def test_clients_write_no_faster_than_the_trees_of_a_quorum(monkeypatch, slow):
-    play = Play(monkeypatch, limits=TIGHT)
+    """Entries in flight are applied on top of the budget, so they are as small beside a memtable as on a real node."""
+    monkeypatch.setattr(machine, "BATCH_BYTES", 125)
+    play = Play(monkeypatch, limits=msgspec.structs.replace(TIGHT, message_bytes=125, window_bytes=500))
     write, backlogs = Trees._write, []
 
     async def slowly(trees, replica, memtable):
@@ -359,7 +363,7 @@ def test_clients_write_no_faster_than_the_trees_of_a_quorum(monkeypatch, slow):
         patch.setattr(Trees, "_write", slowly)
         play.db.rate = 100
         play.db.sim.run_for(20)
-    assert 10_000 < max(backlogs) < 25_000
+    assert 10_000 < max(backlogs) < 20_000
     play.judged()
 
 

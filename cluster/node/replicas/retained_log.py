@@ -19,6 +19,9 @@ from cluster.store.history import History
 
 CACHE_STEPS = 1 / 4
 """Of a step of the tail. What is in memory is written again with the replica's next statement, on the event loop."""
+OBJECT_BYTES = 260
+"""What an entry takes in memory beyond its weight: its objects, its ballot, and its place on disk. Elections and
+changes of members fill idle logs with entries that weigh less than that."""
 CACHES_FOR_A_VOTER = 6
 """How much more a leader keeps in memory for a voter that lacks it."""
 
@@ -71,6 +74,11 @@ class RetainedLog:
         runs = self._history.runs_before(self._name, self._group.first_slot)
         return runs[0].first if runs else self._group.first_slot
 
+    @property
+    def cached_entries(self) -> int:
+        """The number of applied entries in memory."""
+        return max(0, self._applied() - self._group.first_slot + 1)
+
     def _tell_group(self) -> None:
         first = self.first_slot
         self._group.keep_from(first if self._before[0] == first - 1 else first + 1)
@@ -121,7 +129,10 @@ class RetainedLog:
     # --- trimming ---
 
     def _cache_limit(self) -> float:
+        """The weight of the entries that may stay in memory, if they are like those that are there."""
         share = self._limits.memory_bytes * LOG_SHARE / max(1, len(self._host.replicas))
+        if self.cached_bytes:
+            share *= self.cached_bytes / (self.cached_bytes + self.cached_entries * OBJECT_BYTES)
         return min(self._limits.tail_step_bytes * CACHE_STEPS, share)
 
     def can_shrink(self, checkpoint: int) -> bool:

@@ -23,6 +23,7 @@ from cluster.node.pace import next_turn
 from cluster.node.replicas.log_keeper import LogKeeper
 from cluster.node.replicas.pacing import ClientLoad, Pacer
 from cluster.node.replicas.replica import Replica
+from cluster.node.replicas.retained_log import OBJECT_BYTES
 from cluster.node.replicas.tree_lock import GroupLocks
 from cluster.node.rpc import RpcError
 from cluster.store.btree import Pool, Tree
@@ -82,6 +83,8 @@ class Trees:
         self._staging = GroupLocks()
         self._wake = asyncio.Event()
         self._checkpointed_at = 0
+        self._entries_left = 0
+        """In memory after the last round of checkpoints."""
         self._checkpoint_due = asyncio.Event()
         self._flushed_bytes = 0
         """Since the last round of checkpoints began."""
@@ -301,6 +304,14 @@ class Trees:
     def _is_behind(self) -> bool:
         return self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
 
+    def _cached_entries(self) -> int:
+        return sum(replica.log.cached_entries for replica in self._replicas.values())
+
+    def _has_many_new_entries(self) -> bool:
+        """Whether small entries have filled the memory for log that waits for a checkpoint."""
+        new = self._cached_entries() - self._entries_left
+        return new * OBJECT_BYTES > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
+
     async def _checkpoint_forever(self) -> None:
         limits, segment = self._limits, self._keeper.segment
         while True:
@@ -312,7 +323,8 @@ class Trees:
             self._checkpointed_at = min(self._checkpointed_at, written)  # some of it by replicas that are gone
             # Small batches, and replicas that come and go, fill the log with what nobody counts.
             newest = self._keeper.segment
-            if written - self._checkpointed_at >= limits.checkpoint_log_bytes or newest != segment:
+            is_long = written - self._checkpointed_at >= limits.checkpoint_log_bytes
+            if is_long or newest != segment or self._has_many_new_entries():
                 is_idle = written == self._checkpointed_at
                 segment, self._checkpointed_at = newest, written
                 await self._checkpoint_all()
@@ -331,6 +343,7 @@ class Trees:
             if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
                 self._flushed_bytes = 0
                 await self.checkpoint(max(self._replicas.values(), key=lambda it: it.log.cached_bytes))
+        self._entries_left = self._cached_entries()
         await self._keeper.retire()
 
     def _end_holds(self) -> None:

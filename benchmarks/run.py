@@ -179,6 +179,8 @@ def parse(argv: list[str] | None) -> argparse.Namespace:
     unknown = [part for part in chosen if part not in PARTS + ON_REQUEST]
     if unknown:
         parser.error(f"no part {', '.join(unknown)}; there are {', '.join(PARTS + ON_REQUEST)}")
+    if arguments.pairs < 1:
+        parser.error("--pairs must be at least 1")
     arguments.parts = chosen
     return arguments
 

@@ -25,8 +25,8 @@ from loadgen.stats import percentile_ms
 
 SECONDS, TURNS = 600.0, 5
 ITEM_BYTES, KEYS, PARTITIONS = 4000, 10_000, 2
-CONNECTIONS = 12
-"""For puts at a fixed rate."""
+PER_SECOND, CONNECTIONS = 120.0, 12
+"""A fixed rate, so that a stall delays all puts that are due during it."""
 ECHO_S, LONG_S = 0.02, 0.05
 ETCD_SHARE = 0.2
 """Its turns are shorter, because it keeps every revision and would fill its disks."""
@@ -44,11 +44,10 @@ class Turns:
     spent: Counter[str] = field(default_factory=Counter)
 
     def take_one(self, per_second: float) -> None:
-        """Puts at a fixed rate; at 0, one at a time. That leaves processors idle, but a stall then delays only one."""
         job = {"per_second": per_second, "keys": KEYS, "item_bytes": ITEM_BYTES}
         cluster, before = self.running.cluster, spent_s({})
         with ThreadPoolExecutor(32) as pool:
-            load = pool.submit(closed_loop, self.running, "put", CONNECTIONS if per_second else 1, self.turn_s, **job)
+            load = pool.submit(closed_loop, self.running, "put", CONNECTIONS, self.turn_s, **job)
             asking = [pool.submit(_echoes, cluster, name, load) for name in _storage_nodes(cluster)]
         for answers in asking:
             self.echoes_s += answers.result()
@@ -69,7 +68,7 @@ class Turns:
         return f"{max(self.echoes_s) * 1000:.0f} ms; {long} of {len(self.echoes_s):,} over 50 ms"
 
 
-def figures(runtime: str | None, seconds: float = SECONDS, per_second: float = 0.0) -> dict[str, str]:
+def figures(runtime: str | None, seconds: float = SECONDS, per_second: float = PER_SECOND) -> dict[str, str]:
     rows: dict[str, str] = {}
     measured: dict[str, Turns] = {}
     with ExitStack() as stack:

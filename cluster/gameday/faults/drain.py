@@ -130,8 +130,8 @@ def what_left(before: DrainProgress, now: DrainProgress, why_stuck: str) -> str:
         parts.append(f"{counted(now.count('leaving'), 'replica')} could not be moved yet: {why_stuck}")
     if now.count("staying"):
         parts.append(f"{counted(now.count('staying'), 'replica')} stayed, as no other node of the zone has room")
-    if leaders:
-        pause_s = max(float(node["pause_s"]) for node in now.nodes.values())
+    pause_s = max((float(node["pause_s"]) for node in now.nodes.values()), default=0.0)
+    if leaders and pause_s:  # a new leader of the control plane does not know what the last one measured
         parts.append(f"no partition took longer than {ceil(pause_s * 1000)} ms to change its leader")
     return "; ".join(parts)
 

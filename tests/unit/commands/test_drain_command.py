@@ -110,6 +110,15 @@ def test_a_zone_s_replicas_stay_and_it_can_be_stopped_all_the_same(play: Any, ca
     assert "1 leader and 0 replicas moved away; 3 replicas stayed, as no other node of the zone has room" in said
 
 
+def test_a_pause_that_the_control_plane_does_not_know_is_not_reported(play: Any, capsys: Any) -> None:
+    after = told(storage_b1=("", "", "g1"))
+    after["drained"]["storage-b1"]["pause_s"] = 0.0
+    play("drain", "storage-b1", answers=[told(storage_b1=("g1", "", "g1")), after])
+    said = capsys.readouterr().out
+    assert "1 leader and 0 replicas moved away" in said
+    assert " ms" not in said
+
+
 def test_nodes_that_a_group_needs_are_not_to_be_stopped(play: Any, capsys: Any) -> None:
     code, _ = play("drain", "storage-b1", answers=[told(("g1",), storage_b1=("", "", "g1"))])
     assert code == 1

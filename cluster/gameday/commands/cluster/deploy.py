@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart._shared.phrases import shortened
 from blackstart.errors import ExitCode, InputError, Interrupted
 from chaos.commands.options import AsJson, ClusterOption, ForceOption
 from chaos.commands.terminal import console
@@ -201,7 +202,7 @@ def in_status(made: Cluster) -> tuple[dict[str, Any], list[str]]:
             lines.append(f"No process is running it. {way_on(made)}")
     for release in dict.fromkeys(runs.values()):
         nodes = [node for node in runs if runs[node] == release]
-        lines.append(f"{release} runs on {'all nodes' if len(nodes) == len(made.nodes) else ', '.join(nodes)}")
+        lines.append(f"{release} runs on {'all nodes' if len(nodes) == len(made.nodes) else shortened(nodes)}")
     return {"deployment": described(it) | {"driven": not abandoned, "runs": runs}}, lines
 
 

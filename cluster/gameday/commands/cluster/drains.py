@@ -65,7 +65,7 @@ def show(cluster: str, what: str, nodes: list[str], said: str, now: DrainProgres
         needed = now.needed_by or sorted({group for node in now.nodes.values() for group in node["leads"]})
         why = f"needed by {', '.join(needed)}" if needed else "replicas are still on their way"
         out.print(f"not to be stopped yet: {why}", markup=False, soft_wrap=True)
-    out.print(f"[dim]blackstart cluster undrain {what} {cluster}[/dim]", soft_wrap=True)
+    out.print(f"[dim]after the maintenance: blackstart cluster undrain {what} {cluster}[/dim]", soft_wrap=True)
 
 
 def undrain(

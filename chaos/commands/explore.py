@@ -78,7 +78,10 @@ def explore(
         seeds, start, mutants, soak, plant, wanted or [], plants, shrink, replay, out, jobs, keep_going, as_json
     )
     if not (files or targets):
-        of_a_search = (length, seed, repeats, resume, in_place or None, reset or None, values, journeys)
+        of_a_search = (length, repeats, resume, in_place or None, reset or None, values, journeys)
+        if seed is not None:
+            hint = f"To play one of its seeds: --start {seed} --seeds 1. {OWN_SYSTEM}"
+            raise InputError("--seed is not for the simulator", hint=hint)
         if any(option is not None for option in (*of_a_search, profiles, skipped, allowed)):
             raise InputError("these options are not for the simulator", hint=OWN_SYSTEM)
         raise typer.Exit(deployer(OWN_SYSTEM).explore(simulated))

@@ -72,6 +72,7 @@ def explore(options: Exploration) -> int:
         raise InputError("--shrink and --replay exclude each other", hint="--replay plays what --shrink saved.")
     if unknown := [name for name in wanted if name not in (*FEATURES, *extra_faults())]:
         hint = f"Features: {', '.join(FEATURES)}. Faults: {', '.join(extra_faults())}."
+        hint += " Variants with a colon, and operations, are drawn by the seed or written in a scenario."
         raise InputError(f"there is no feature '{unknown[0]}'", hint=hint)
     if plant is not None:
         for_exploring(plant)  # a misspelt name is reported now, not by every worker
@@ -239,9 +240,8 @@ def _say_summary(summary: dict[str, Any], coverage: Coverage, people: Console) -
         people.print(
             f"{name} {failure['seed']} broke {failure['prop']}: {in_plain_words(failure['prop'])}", soft_wrap=True
         )
-    if shares := coverage.shares_played():
-        by_kind = ", ".join(f"{kind} {100 * share:.0f} %" for kind, share in shares.items())
-        people.print(f"{_actions_played(coverage.played, coverage.drawn)}: {by_kind}", highlight=False)
+    if coverage.drawn:
+        people.print(_played_by_kind(coverage), highlight=False)
     table = Table(box=None, padding=(0, 2, 0, 0))
     for title in ("met", "", "never met"):
         table.add_column(title, overflow="fold", max_width=80)
@@ -269,13 +269,27 @@ def _actions_played(played: Mapping[str, int], drawn: Mapping[str, int]) -> str:
     return f"played {sum(played.values()):,} of {counted(sum(drawn.values()), 'action')}"
 
 
+def _played_by_kind(coverage: Coverage) -> str:
+    """The shares of played actions. Kinds that always played are only counted."""
+    shares, played, drawn = coverage.shares_played(), coverage.played, coverage.drawn
+    kinds = [
+        f"{kind} {100 * share:.0f} % ({played[kind]:,} of {drawn[kind]:,})"
+        for kind, share in shares.items()
+        if played[kind] < drawn[kind]
+    ]
+    if always := len(drawn) - len(kinds):
+        kinds.append(f"{counted(always, 'kind')} 100 %")
+    return f"{_actions_played(played, drawn)} in the safety phases ({100 * shares['all']:.0f} %): {', '.join(kinds)}"
+
+
 def _read(path: Path, plant: str | None, wanted: list[str]) -> Scenario:
     if wanted:
         console().print("note: --with has no effect on a saved scenario")
     try:
         return with_options(from_yaml(path.read_text(errors="replace"), str(path)), None, plant)
     except OSError as error:
-        raise InputError(f"cannot read {path}: {error.strerror}") from error
+        hint = f"To play a seed again: --start {path} --seeds 1" if str(path).isdecimal() else None
+        raise InputError(f"cannot read {path}: {error.strerror}", hint=hint) from error
 
 
 def _replay(scenario: Scenario, *, as_json: bool) -> int:

@@ -16,6 +16,7 @@ import pytest
 from blackstart.errors import InputError
 from chaos import cli
 from cluster.gameday import plants
+from cluster.gameday.commands.explore import _played_by_kind
 from cluster.gameday.explore import coverage, workers
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.faults import ExploredFaults
@@ -209,6 +210,20 @@ def test_coverage_knows_what_there_is_and_names_what_was_never_met() -> None:
     assert "leader-elected" not in never["events"]
     assert "core/paxos/group.py:Group.step" not in never["functions"]
     assert "move" in never["faults"] or total.count("faults", "move")
+
+
+def test_the_summary_counts_the_kinds_that_were_not_always_played() -> None:
+    total = coverage.Coverage()
+    total.drawn.update({"move": 4, "pause": 3, "crash": 3})
+    total.played.update({"move": 3, "pause": 3, "crash": 3})
+    expected = "played 9 of 10 actions in the safety phases (90 %): move 75 % (3 of 4), 2 kinds 100 %"
+    assert _played_by_kind(total) == expected
+
+
+@pytest.mark.parametrize("option", ["--seed", "--replay"])
+def test_a_guess_at_playing_one_seed_is_told_the_options(option: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert cli.run(["explore", option, "7"]) == 2
+    assert "--start 7 --seeds 1" in capsys.readouterr().err
 
 
 @pytest.mark.slow

@@ -21,6 +21,13 @@ def _of_database(*names: str, help: str, **settings: Any) -> Any:
     return typer.Option(*names, help=f"Simulator: {help}", **settings)
 
 
+def _not_for_the_simulator(seed: int | None) -> InputError:
+    if seed is None:
+        return InputError("these options are not for the simulator", hint=OWN_SYSTEM)
+    hint = f"To play one of its seeds: --start {seed} --seeds 1. {OWN_SYSTEM}"
+    return InputError("--seed is not for the simulator", hint=hint)
+
+
 @app.command()
 def explore(
     files: Annotated[
@@ -78,12 +85,9 @@ def explore(
         seeds, start, mutants, soak, plant, wanted or [], plants, shrink, replay, out, jobs, keep_going, as_json
     )
     if not (files or targets):
-        of_a_search = (length, repeats, resume, in_place or None, reset or None, values, journeys)
-        if seed is not None:
-            hint = f"To play one of its seeds: --start {seed} --seeds 1. {OWN_SYSTEM}"
-            raise InputError("--seed is not for the simulator", hint=hint)
+        of_a_search = (length, seed, repeats, resume, in_place or None, reset or None, values, journeys)
         if any(option is not None for option in (*of_a_search, profiles, skipped, allowed)):
-            raise InputError("these options are not for the simulator", hint=OWN_SYSTEM)
+            raise _not_for_the_simulator(seed)
         raise typer.Exit(deployer(OWN_SYSTEM).explore(simulated))
     if simulated != Exploration(None, None, None, False, None, [], False, None, None, out, 0, False, as_json):
         raise InputError("an option for the simulator cannot go with your own system", hint="See --help.")

@@ -254,8 +254,9 @@ def _progress(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | Non
         with suppress(ConditionNotMet):
             sim.run_until(lambda: _serves(cluster) and not _missing(cluster, before), PROGRESS_S, every_s=GLANCE_S)
             return None
-        # A light load may hardly have tried the kind of write that is missing.
-        sent = Counter(op.op for op in cluster.history if op.invoked_ns >= healed_ns)
+        # A light load may hardly have tried the kind of write that is missing. Only the operations that
+        # _missing() waits for count as attempts, and so not the conditional puts of pairs.
+        sent = Counter(op.op for op in cluster.history if op.invoked_ns >= healed_ns and op.op in cluster.scenario.ops)
         rare = {name for name, kinds in KINDS_OF_WRITE.items() if sum(sent[op] for op in kinds) < ATTEMPTS_MIN}
         if not (_serves(cluster) and rare.issuperset(_missing(cluster, before))):
             break

@@ -24,7 +24,7 @@ from cluster.gameday.explore.generator import generate
 from cluster.gameday.explore.language.file import from_yaml, to_yaml
 from cluster.gameday.explore.picture import draw
 from cluster.gameday.explore.plants import catalogue, planted
-from cluster.gameday.explore.play import PROPERTIES, _judge, play
+from cluster.gameday.explore.play import PROGRESS_S, PROPERTIES, _judge, play
 from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
 from cluster.gameday.explore.shrink import shrink
 from cluster.node.replicas.host import ReplicaHost
@@ -210,6 +210,14 @@ def test_coverage_knows_what_there_is_and_names_what_was_never_met() -> None:
     assert "leader-elected" not in never["events"]
     assert "core/paxos/group.py:Group.step" not in never["functions"]
     assert "move" in never["faults"] or total.count("faults", "move")
+
+
+@pytest.mark.parametrize("seed", [2, 3])
+def test_progress_waits_for_a_write_that_pairs_have_crowded_out(seed: int) -> None:
+    load = {"clients": 1, "rate": 2.0, "ops": {"put": 1.0}, "pairs": 0.95, "transactions": "list-append"}
+    outcome = play(Scenario(seed=seed, safety_s=0.3, **load))
+    assert outcome.finding is None
+    assert outcome.virtual_s > PROGRESS_S, "no put was sent in the first period"
 
 
 def test_the_summary_counts_the_kinds_that_were_not_always_played() -> None:

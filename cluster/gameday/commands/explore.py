@@ -272,6 +272,7 @@ def _actions_played(played: Mapping[str, int], drawn: Mapping[str, int]) -> str:
 def _played_by_kind(coverage: Coverage) -> str:
     """The shares of played actions. Kinds that always played are only counted."""
     shares, played, drawn = coverage.shares_played(), coverage.played, coverage.drawn
+    of_all = shares.pop("all")
     kinds = [
         f"{kind} {100 * share:.0f} % ({played[kind]:,} of {drawn[kind]:,})"
         for kind, share in shares.items()
@@ -279,7 +280,7 @@ def _played_by_kind(coverage: Coverage) -> str:
     ]
     if always := len(drawn) - len(kinds):
         kinds.append(f"{counted(always, 'kind')} 100 %")
-    return f"{_actions_played(played, drawn)} in the safety phases ({100 * shares['all']:.0f} %): {', '.join(kinds)}"
+    return f"{_actions_played(played, drawn)} in the safety phases ({100 * of_all:.0f} %): {', '.join(kinds)}"
 
 
 def _read(path: Path, plant: str | None, wanted: list[str]) -> Scenario:

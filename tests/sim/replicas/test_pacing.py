@@ -70,10 +70,8 @@ def test_a_drain_waits_for_a_copy_that_makes_progress(bytes_per_s, restart_s, sa
         if node == "new":
             return {"replicas": [{"copied_bytes": int(sum(pauses) % restart_s * bytes_per_s)}]}
         leaving = ["g"] if sum(pauses) < 3 * STUCK_S else []
-        return {
-            "drained": {"old": {"leads": [], "leaving": leaving, "staying": [], "targets": ["new"]}},
-            "needed_by": [],
-        }
+        old = {"leads": [], "leaving": leaving, "staying": [], "targets": ["new"], "pause_s": 0.0}
+        return {"drained": {"old": old}, "needed_by": []}
 
     assert said in Draining(call, ["admin"], pauses.append).drain(["old"])
 

@@ -143,6 +143,10 @@ class Excuse(Enum):
         "A swept command that fails under `conflict` and prints that error is untested.",
         "A failure that does not print it, a hang, or a failure under another fault.",
     )
+    HANDLED_BY_CALLERS = (
+        "A test that fails with the SDK's error is untested if all callers of the function that it calls handle that.",
+        "One caller without an `except` clause that names the error; another exception; work done twice.",
+    )
     FLAKY_TEST = (
         "A test that also fails now and then without a fault is untested.",
         "A fault under which it fails six times in a row, or after which it never passes again.",

@@ -59,7 +59,7 @@ class Sighting(NamedTuple):
 
 
 def sighting_of(finding: Finding, label: str, test: str) -> Sighting:
-    return Sighting(int(harm_of(finding)), _place_of(finding), remedy_for(finding), label, test)
+    return Sighting(int(harm_of(finding)), place_of(finding), remedy_for(finding), label, test)
 
 
 def by_cause(sightings: Iterable[Sighting]) -> list[list[Sighting]]:
@@ -96,7 +96,7 @@ def remedy_for(finding: Finding) -> str:
     return RETRY if call.failed else REPEATABLE
 
 
-def _place_of(finding: Finding) -> str:
+def place_of(finding: Finding) -> str:
     call = finding.trial.call
     if call.origin.lines:
         return f"{call.operation} at {call.origin.lines[0]}"

@@ -70,9 +70,14 @@ class Origins:
         return Origin(tuple(lines), by)
 
     def _author(self, file: str, shown: str) -> str:
-        if file == str(self._test) or {"tests", "test", "conftest.py"} & set(Path(shown).parts):
+        if file == str(self._test) or is_test_code(shown):
             return "test"
         return "application"
+
+
+def is_test_code(file: str) -> bool:
+    """Whether a path within a project is in its folder of tests, or is that of a ``conftest.py``."""
+    return not {"tests", "test", "conftest.py"}.isdisjoint(Path(file).parts)
 
 
 def _header(request: Any, name: str) -> str:
@@ -98,6 +103,10 @@ class Errors:
         """Empty unless the server has answered with an error."""
         returned = self.by_id.get(call)
         return str(returned["Error"].get("Code", "")) if isinstance(returned, dict) else ""
+
+    def is_unchanged(self, call: str, error: BaseException) -> bool:
+        """Whether an error is the very one that the SDK raised for the server's answer to a call."""
+        return call in self.by_id and getattr(error, "response", None) is self.by_id[call]
 
     def came_from(self, call: str, error: BaseException | None) -> bool:
         """Whether an error is the one that a call returned, or was raised from it."""

@@ -17,6 +17,11 @@ class Finding(NamedTuple):
     lasting: bool = False
     """The fault left the process broken."""
 
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether its only symptom is an error that callers handle, which the test skips."""
+        return bool(self.run.handlers) and not self.run.problems and not self.lasting
+
 
 class Gap(Enum):
     """A reason why a test was not fully swept. Its value is a clause about the test."""
@@ -27,6 +32,7 @@ class Gap(Enum):
     UNREPEATABLE_TEST = "{test} stopped working after some runs, and no fault explains that"
     FAILED_ONCE = "{test} failed under a fault, but not each time that it was repeated"
     CONFLICT_IN_OUTPUT = "{test} failed under a conflict, perhaps only because that error reached the caller"
+    SKIPPED_HANDLER = "{test} skips the callers that handle a failed condition"
     VARYING_CALLS = "the calls of {test} differ from run to run"
     FIRST_RUN_ONLY = "{test} makes some calls only in its first run"
     OWN_FAULTS = "{test} injects faults of its own"

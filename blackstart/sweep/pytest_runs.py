@@ -22,6 +22,7 @@ from _pytest.runner import runtestprotocol
 from blackstart._shared.aws.takeover import local_port
 from blackstart.errors import InputError
 from blackstart.excuses import Excuse
+from blackstart.sweep.callers import handlers_of
 from blackstart.sweep.origins import Errors, Origins
 from blackstart.sweep.outcome import Gap, Outcome
 from blackstart.sweep.pytest_report import (
@@ -135,7 +136,8 @@ class Reruns:
         elif any(report.skipped for report in reports):
             exclusions.append(left_out("skipped-tests", item.nodeid))
         elif any(report.failed for report in reports) or self._run.failure:  # as in a subtest
-            misses_a_table = any(call.error == "ResourceNotFoundException" for call in self._run.calls)
+            errors = [call.error for call in self._run.calls if call.failed]
+            misses_a_table = errors[-1:] == ["ResourceNotFoundException"]  # an earlier one only asked if it exists
             outcome.leave(Gap.FAILING_TEST, MISSING_TABLE if misses_a_table else "")
         elif self._run.calls and faults != self._database.faults_injected:
             outcome.leave(Gap.OWN_FAULTS)
@@ -231,6 +233,8 @@ class Reruns:
             self._run.failure = f"the test failed{where}: {summary}"
             if self._trial is not None and (disturbed := self._trial.call_in(self._run)):
                 self._run.error_reported = self._errors.came_from(disturbed.id, call.excinfo.value)
+                if self._errors.is_unchanged(disturbed.id, call.excinfo.value):
+                    self._run.handlers = handlers_of(call.excinfo.value, disturbed.error, item.path)
         if self._is_silent and report.failed and call.when == "call":
             report.outcome = "passed"  # pytest publishes a subtest's report at once
         return report

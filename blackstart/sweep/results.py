@@ -10,18 +10,19 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from blackstart._shared.phrases import counted
+from blackstart._shared.phrases import counted, shortened
 from blackstart.claims import Claim, Decision, Stop, decide
-from blackstart.excuses import Excused
-from blackstart.sweep.causes import Sighting, harm_of, sighting_of
-from blackstart.sweep.outcome import Finding, Outcome
+from blackstart.excuses import Excuse, Excused
+from blackstart.sweep.causes import Sighting, harm_of, place_of, sighting_of
+from blackstart.sweep.outcome import Finding, Gap, Outcome
 
 TRIED: Final = "faults-tried"
 
 
 def claims_of(test: str, outcome: Outcome, accepted: Collection[str] = ()) -> list[Claim]:
     """The claims about one test, weightiest first."""
-    claims = [_refuted(finding, accepted) for finding in outcome.findings]
+    claims = [_refuted(finding, accepted) for finding in outcome.findings if not finding.is_in_doubt]
+    claims += [_in_doubt(test, finding, accepted) for finding in outcome.findings if finding.is_in_doubt]
     for gap, detail in outcome.gaps.items():
         text = gap.value.format(test=test)
         if detail:
@@ -34,7 +35,7 @@ def claims_of(test: str, outcome: Outcome, accepted: Collection[str] = ()) -> li
         claims.append(Claim(TRIED, "held", evidence=outcome.tried))
     if outcome.excused:
         excused = [Excused(each.excuse, f"{test}: {each.what}") for each in outcome.excused]
-        claims[0] = replace(claims[0], excused=tuple(dict.fromkeys(excused)))
+        claims[0] = replace(claims[0], excused=(*claims[0].excused, *dict.fromkeys(excused)))
     return claims
 
 
@@ -55,10 +56,10 @@ def is_accepted(finding: Finding, accepted: Collection[str]) -> bool:
 
 
 def sightings_of(test: str, outcome: Outcome, accepted: Collection[str]) -> list[tuple[Sighting, Finding]]:
-    """The findings that are not accepted, worst first, and only the worst of each cause."""
+    """The findings that are neither accepted nor in doubt, worst first, and only the worst of each cause."""
     worst: dict[tuple[str, str], tuple[Sighting, Finding]] = {}
     for finding in sorted(outcome.findings, key=harm_of):
-        if not is_accepted(finding, accepted):
+        if not is_accepted(finding, accepted) and not finding.is_in_doubt:
             sighting = sighting_of(finding, label_of(finding), test)
             worst.setdefault(sighting.cause, (sighting, finding))
     return list(worst.values())
@@ -70,6 +71,16 @@ def _refuted(finding: Finding, accepted: Collection[str]) -> Claim:
     if finding.lasting:
         text = f"{fault} at {operation} left the process broken"
     return Claim(label_of(finding), "refuted", text, evidence=1, accepted=is_accepted(finding, accepted))
+
+
+def _in_doubt(test: str, finding: Finding, accepted: Collection[str]) -> Claim:
+    """The gap that stands for a finding in doubt. Whoever accepts the finding accepts the doubt too."""
+    gap, call = Gap.SKIPPED_HANDLER, finding.trial.call
+    place = place_of(finding)
+    what = f"check that {shortened(finding.run.handlers)} allows for a retry that fails on its own write"
+    excused = Excuse.HANDLED_BY_CALLERS.of(f"{test}: with {finding.trial.fault}, {call.error} from {place}")
+    claim = Claim(gap.id, "untested", f"{gap.value.format(test=test)} ({what})", excused=(excused,))
+    return replace(claim, accepted=claim.label in accepted or is_accepted(finding, accepted))
 
 
 def faults_tried(claims: Sequence[Claim]) -> int:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -76,6 +76,8 @@ class Run:
     """The failure is the error that the disturbed call returned, or was raised from it."""
     error_printed: bool = False
     """A command failed and its output names that error, which is all that we can know of another process."""
+    handlers: Sequence[str] = ()
+    """If the failure is the disturbed call's own error, the lines at which callers that the test skips handle it."""
 
 
 def timeout_for(usual_s: float) -> float:

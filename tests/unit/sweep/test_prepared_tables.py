@@ -15,6 +15,15 @@ TABLE = {
     "KeySchema": [{"AttributeName": "pk", "KeyType": "HASH"}],
     "AttributeDefinitions": [{"AttributeName": "pk", "AttributeType": "S"}],
 }
+ASKS_FIRST = """
+def test_it(blackstart):
+    client = blackstart.client()
+    try:
+        client.describe_table(TableName="orders")
+    except client.exceptions.ResourceNotFoundException:
+        key = [{"AttributeName": "pk", "KeyType": "HASH"}]
+        client.create_table(TableName="orders", KeySchema=key, AttributeDefinitions=[])
+"""
 
 
 @pytest.fixture
@@ -34,6 +43,13 @@ def suite(tmp_path):
 
 def test_a_sweep_that_misses_a_table_names_the_option(suite):
     assert "add --blackstart-seed=FILE" in suite("--blackstart-sweep", code=1)
+
+
+def test_a_test_that_only_asks_for_a_table_gets_no_such_advice(suite, tmp_path):
+    (tmp_path / "prepared.py").write_text(ASKS_FIRST)
+    said = suite("--blackstart-sweep", code=1)
+    assert "ValidationException" in said
+    assert "--blackstart-seed" not in said
 
 
 def test_tests_with_and_without_the_fixture_find_the_seed(suite):

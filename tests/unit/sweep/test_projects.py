@@ -100,6 +100,13 @@ def test_what_shrinks_a_sweep_is_named(test, code, expected):
     assert expected in run(*SWEEP, *tests, "--blackstart-faults=cut-after", code=code)
 
 
+def test_an_error_that_a_caller_handles_is_judged_by_the_test_of_that_caller():
+    said = run(*SWEEP, "layers.py", "--blackstart-faults=cut-after", code=1)
+    assert "layers.py::test_inner skips the callers that handle a failed condition (check that locks.py:11 " in said
+    assert "1. Wrong answer: PutItem at locks.py:5" in said
+    assert "1 failed, 1 passed" in said
+
+
 @pytest.mark.excuse("process-already-broken")
 @pytest.mark.parametrize("flags", [[], ["-n1"]])
 def test_a_fault_that_breaks_the_process_is_a_finding_and_later_tests_are_not_blamed(flags):

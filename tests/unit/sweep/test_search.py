@@ -154,6 +154,17 @@ def test_only_an_error_that_sdks_do_not_retry_may_reach_the_caller():
     assert swept(OK, OK, replace(RAISES_ERROR, problems=TWICE.problems), OK, faults="conflict").word == "failed"
 
 
+@pytest.mark.excuse("handled-by-callers")
+def test_an_error_that_callers_handle_is_a_gap_unless_there_is_other_harm():
+    handled = replace(RAISES_ERROR, handlers=["api.py:3"])
+    script = [OK, OK, handled, OK, handled, OK]
+    assert blocking(swept(*script)) == ["untested:skipped-handler"]
+    assert swept(*script, accepted=["untested:skipped-handler"]).word == "passed"
+    assert swept(*script, accepted=[FINDING]).word == "passed"
+    assert blocking(swept(OK, OK, replace(handled, problems=TWICE.problems), OK)) == [FINDING]
+    assert blocking(swept(OK, OK, handled, *[REFUSES] * 5)) == [FINDING]
+
+
 def test_a_fault_that_does_not_apply_is_no_gap_and_no_evidence():
     spared = replace(OK, hit=False)
     assert swept(OK, OK, spared).word == "invalid"

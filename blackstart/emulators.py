@@ -103,6 +103,8 @@ class Emulators:
             send = partial(call, client, operation_name)
             if not (self.active or self._replaces_local):
                 return send(api_params)
+            if self.active and operation_name == "CreateTable":
+                api_params = _completed_as_by_moto(api_params)
             self._has_padded = True
             return _call_as_emulator(self.database, send, operation_name, api_params)
 
@@ -147,6 +149,21 @@ def _call_as_emulator(database: Database, send: Callable[[Any], Any], operation:
     if operation == "DescribeTable" and "Table" in answer and not database.faults_injected:
         _count_items(database, answer["Table"])
     return answer
+
+
+def _completed_as_by_moto(table: dict[str, Any]) -> dict[str, Any]:
+    """A CreateTable request with the parts of its global indexes that AWS demands and moto does not."""
+    if "GlobalSecondaryIndexes" not in table:
+        return table
+    indexes = []
+    for given in table["GlobalSecondaryIndexes"]:
+        index = dict(given)
+        if "ProvisionedThroughput" in table and "BillingMode" not in table:
+            index.setdefault("ProvisionedThroughput", table["ProvisionedThroughput"])
+        if index.get("Projection") == {"ProjectionType": "INCLUDE"}:
+            index["Projection"] = {"ProjectionType": "KEYS_ONLY"}
+        indexes.append(index)
+    return table | {"GlobalSecondaryIndexes": indexes}
 
 
 def _count_items(database: Database, description: dict[str, Any]) -> None:

@@ -60,6 +60,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """With ``blackstart = on``, point AWS clients at a test server before a conftest imports the application."""
     if not is_on(early_config):
         return
+    from blackstart._shared.aws.botocore_patches import keep_call_ids_unique, keep_endpoint
     from blackstart._shared.aws.environment import STRANGERS, environment
     from blackstart.testing import Server
 
@@ -75,6 +76,10 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     for name in STRANGERS:
         os.environ.pop(name, None)
     os.environ |= environment(server.endpoint, region_of(early_config), *SHARED)
+    patch = pytest.MonkeyPatch()
+    early_config.add_cleanup(patch.undo)
+    keep_endpoint(patch, server.endpoint)
+    keep_call_ids_unique(patch)
     if early_config.known_args_namespace.blackstart_sweep:
         from blackstart.sweep.pytest_report import Summary
         from blackstart.sweep.pytest_runs import Reruns
@@ -184,6 +189,7 @@ def blackstart_server(pytestconfig: pytest.Config) -> Server:
 
 def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) -> Database:
     """Point clients at the database of the module or the run, or else at a new one, until ``patch`` is undone."""
+    from blackstart._shared.aws.botocore_patches import keep_call_ids_unique
     from blackstart._shared.aws.environment import STRANGERS, environment
 
     database = config.stash.get(_of_module, None) or config.stash.get(_shared, None) or server.database()
@@ -193,6 +199,7 @@ def connect(config: pytest.Config, server: Server, patch: pytest.MonkeyPatch) ->
     region = region_of(config) if "moto" in sys.modules or _shared in config.stash else server.region
     for name, value in environment(server.endpoint, region, database.access_key, database.secret_key).items():
         patch.setenv(name, value)
+    keep_call_ids_unique(patch)
     if "boto3" in sys.modules:
         from blackstart.boto3_session import fresh_session
 

@@ -153,6 +153,18 @@ def test_a_moto_suite_is_swept():
     assert "Faults tried: 6. Findings: 1." in said, said
 
 
+def test_a_moto_suite_is_swept_with_an_empty_environment_and_with_incomplete_indexes():
+    assert "2 passed" in run("pytest", "lax_moto.py", code=0)
+    said = run(*SWEEP, "lax_moto.py", "--blackstart-faults=cut-after", code=1)
+    assert "untested:" not in said
+    assert "Faults tried: 2. Findings: 1." in said
+
+
+def test_calls_are_told_apart_in_a_test_that_fixes_uuids():
+    assert "1 passed" in run("pytest", "fixed_ids.py", code=0)
+    assert "Faults tried: 6. Findings: 0." in run(*SWEEP, "fixed_ids.py", "--blackstart-every-call", code=0)
+
+
 def test_any_command_is_swept():
     said = sweep_program("shop.charge(table)", "--faults", "cut-after", code=1)
     assert "did its work twice" in said

@@ -1,0 +1,42 @@
+"""Keeps botocore's clients usable for tests that patch the environment or the source of ids.
+
+botocore is optional. Without it, these functions do nothing.
+"""
+
+from __future__ import annotations
+
+import os
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
+
+if TYPE_CHECKING:
+    import pytest
+
+SERVICES: Final = ("dynamodb", "dynamodbstreams")
+
+
+def keep_endpoint(patch: pytest.MonkeyPatch, endpoint: str) -> None:
+    """Give DynamoDB clients our endpoint even in a test that has emptied the environment."""
+    try:
+        from botocore.configprovider import ConfiguredEndpointProvider
+    except ImportError:
+        return
+    provide = ConfiguredEndpointProvider.provide
+
+    def provide_ours_by_default(provider: Any) -> str | None:
+        configured: str | None = provide(provider)
+        if configured is None and provider._client_name in SERVICES:
+            return endpoint
+        return configured
+
+    patch.setattr(ConfiguredEndpointProvider, "provide", provide_ours_by_default)
+
+
+def keep_call_ids_unique(patch: pytest.MonkeyPatch) -> None:
+    """The server knows a retry by its call's id. In a test that fixes ``uuid4``, all calls would look like retries."""
+    try:
+        from botocore import endpoint
+    except ImportError:
+        return
+    patch.setattr(endpoint, "uuid", SimpleNamespace(uuid4=lambda: UUID(bytes=os.urandom(16), version=4)), raising=False)

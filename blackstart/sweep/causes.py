@@ -9,9 +9,12 @@ from typing import Final, NamedTuple
 
 from blackstart.sweep.faults import CHANGES
 from blackstart.sweep.outcome import Finding
+from blackstart.sweep.runs import Call
 
 STATEMENT: Final = re.compile(r'"(?:TableName|\w*Expression|Statement)": "[^"]*"')
 """The parts of a request that are the same for all calls from one line."""
+ADDITION: Final = re.compile(r'"UpdateExpression": "[^"]*(\bADD\b|list_append|[+-])|"Action": "ADD"', re.IGNORECASE)
+"""An update whose result depends on the old value."""
 RETRY: Final = "Let the SDK retry (max_attempts above 1), or repeat the call yourself."
 REPEATABLE: Final = (
     "Make the write safe to repeat: a transaction with an idempotency token (ClientRequestToken), or a condition on an "
@@ -20,6 +23,10 @@ REPEATABLE: Final = (
 OWN_WRITE: Final = (
     "Let the condition recognise its own write: store a token of this call in the item, and add 'OR token = :token'. "
     "Or, when the condition fails, read the item with ConsistentRead=True and see whose write it is."
+)
+OWN_ADDITION: Final = (
+    "Store a token of this call in the item. When the condition fails, read the item with ConsistentRead=True and see "
+    "whose write it is. Do not let the condition pass for the retry, which would then add a second time."
 )
 OWN_DELETION: Final = "When the condition fails and the item is gone, take the deletion for done."
 OLD_VALUES: Final = "The retry returns what the first attempt has left. Do not decide by the old values alone."
@@ -90,10 +97,18 @@ def remedy_for(finding: Finding) -> str:
     if finding.run.problems:
         return REPEATABLE
     if "Condition" in call.request or '"Expected"' in call.request or call.error == "ConditionalCheckFailedException":
-        return OWN_DELETION if call.operation == "DeleteItem" else OWN_WRITE
+        return _remedy_for_a_condition(call)
     if "_OLD" in call.request:
         return OLD_VALUES
     return RETRY if call.failed else REPEATABLE
+
+
+def _remedy_for_a_condition(call: Call) -> str:
+    if call.operation == "DeleteItem":
+        return OWN_DELETION
+    if ADDITION.search(call.request):
+        return OWN_ADDITION
+    return OWN_WRITE
 
 
 def place_of(finding: Finding) -> str:

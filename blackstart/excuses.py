@@ -144,7 +144,7 @@ class Excuse(Enum):
         "A failure that does not print it, a hang, or a failure under another fault.",
     )
     HANDLED_BY_CALLERS = (
-        "A test that fails with the SDK's error is untested if all callers of the function that it calls handle that.",
+        "A test that ends with a failed condition is untested if all callers of the function that it calls handle it.",
         "One caller without an `except` clause that names the error; another exception; work done twice.",
     )
     FLAKY_TEST = (

@@ -104,9 +104,11 @@ class Errors:
         returned = self.by_id.get(call)
         return str(returned["Error"].get("Code", "")) if isinstance(returned, dict) else ""
 
-    def is_unchanged(self, call: str, error: BaseException) -> bool:
-        """Whether an error is the very one that the SDK raised for the server's answer to a call."""
-        return call in self.by_id and getattr(error, "response", None) is self.by_id[call]
+    def is_failed_condition(self, call: str, error: BaseException) -> bool:
+        """Whether an error is the very one that the SDK raised because a call's condition failed."""
+        if self.code_of(call) != "ConditionalCheckFailedException":
+            return False
+        return getattr(error, "response", None) is self.by_id[call]
 
     def came_from(self, call: str, error: BaseException | None) -> bool:
         """Whether an error is the one that a call returned, or was raised from it."""

@@ -233,7 +233,7 @@ class Reruns:
             self._run.failure = f"the test failed{where}: {summary}"
             if self._trial is not None and (disturbed := self._trial.call_in(self._run)):
                 self._run.error_reported = self._errors.came_from(disturbed.id, call.excinfo.value)
-                if self._errors.is_unchanged(disturbed.id, call.excinfo.value):
+                if self._errors.is_failed_condition(disturbed.id, call.excinfo.value):
                     self._run.handlers = handlers_of(call.excinfo.value, disturbed.error, item.path)
         if self._is_silent and report.failed and call.when == "call":
             report.outcome = "passed"  # pytest publishes a subtest's report at once

@@ -77,7 +77,7 @@ class Run:
     error_printed: bool = False
     """A command failed and its output names that error, which is all that we can know of another process."""
     handlers: Sequence[str] = ()
-    """If the failure is the disturbed call's own error, the lines at which callers that the test skips handle it."""
+    """If the failure is the disturbed call's failed condition, the lines at which callers handle it."""
 
 
 def timeout_for(usual_s: float) -> float:

@@ -50,6 +50,18 @@ def test_no_other_error(error):
     assert not came_from_the_call(error)
 
 
+@pytest.mark.excuse("handled-by-callers")
+@pytest.mark.parametrize(
+    ("code", "expected"), [("ConditionalCheckFailedException", True), ("ThrottlingException", False), ("", False)]
+)
+def test_only_a_failed_condition_that_was_passed_on_unchanged_is_left_to_callers(code, expected):
+    errors, response = Errors(), {"Error": {"Code": code}}
+    errors({"retries": {"invocation-id": "disturbed"}}, parsed=response)
+    error = ClientError(response, "PutItem")
+    assert errors.is_failed_condition("disturbed", error) == expected
+    assert not errors.is_failed_condition("disturbed", raised(RuntimeError("it exists"), cause=error))
+
+
 def test_a_call_that_succeeded_has_no_error():
     errors = Errors()
     response = {"UnprocessedKeys": {}}

@@ -34,9 +34,23 @@ def keep_endpoint(patch: pytest.MonkeyPatch, endpoint: str) -> None:
 
 
 def keep_call_ids_unique(patch: pytest.MonkeyPatch) -> None:
-    """The server knows a retry by its call's id. In a test that fixes ``uuid4``, all calls would look like retries."""
+    """The server knows a retry by its call's id or its idempotency token, which botocore takes from ``uuid4``.
+
+    In a test that fixes ``uuid4``, all calls would look like retries. Other services keep the tokens that it expects.
+    """
     try:
-        from botocore import endpoint
+        from botocore import endpoint, handlers
     except ImportError:
         return
-    patch.setattr(endpoint, "uuid", SimpleNamespace(uuid4=lambda: UUID(bytes=os.urandom(16), version=4)), raising=False)
+    patch.setattr(endpoint, "uuid", SimpleNamespace(uuid4=_random_id), raising=False)
+    tokens = ("before-parameter-build.dynamodb", _add_tokens)  # runs before botocore's handler for all services
+    patch.setattr(handlers, "BUILTIN_HANDLERS", [*handlers.BUILTIN_HANDLERS, tokens])
+
+
+def _random_id() -> UUID:
+    return UUID(bytes=os.urandom(16), version=4)
+
+
+def _add_tokens(params: dict[str, Any], model: Any, **_: Any) -> None:
+    for name in model.idempotent_members:
+        params.setdefault(name, str(_random_id()))

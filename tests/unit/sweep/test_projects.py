@@ -161,8 +161,8 @@ def test_a_moto_suite_is_swept_with_an_empty_environment_and_with_incomplete_ind
 
 
 def test_calls_are_told_apart_in_a_test_that_fixes_uuids():
-    assert "1 passed" in run("pytest", "fixed_ids.py", code=0)
-    assert "Faults tried: 6. Findings: 0." in run(*SWEEP, "fixed_ids.py", "--blackstart-every-call", code=0)
+    assert "2 passed" in run("pytest", "fixed_ids.py", code=0)
+    assert "Faults tried: 10. Findings: 0." in run(*SWEEP, "fixed_ids.py", "--blackstart-every-call", code=0)
 
 
 def test_any_command_is_swept():

@@ -145,7 +145,8 @@ class Excuse(Enum):
     )
     HANDLED_BY_CALLERS = (
         "A test that ends with a failed condition is untested if all callers of the function that it calls handle it.",
-        "One caller without an `except` clause that names the error; another exception; work done twice.",
+        "One caller without an `except` clause that names the error, or whose clause only raises it again; another "
+        "exception; work done twice.",
     )
     FLAKY_TEST = (
         "A test that also fails now and then without a fault is untested.",

@@ -106,7 +106,17 @@ def _calls(node: ast.AST, site: CallSite, code: str, file: str) -> Iterator[tupl
     handled = site
     if isinstance(node, ast.Try):
         clause = next((clause for clause in node.handlers if code in ast.unparse(clause)), None)
-        if clause is not None:
+        if clause is not None and not _always_raises_again(clause):
             protected, handled = node.body, site._replace(handler=f"{file}:{clause.lineno}")
     for child in ast.iter_child_nodes(node):
         yield from _calls(child, handled if child in protected else site, code, file)
+
+
+def _always_raises_again(clause: ast.ExceptHandler) -> bool:
+    """Whether the clause has no way out but to raise what it has caught, as one that only logs the error."""
+    ways_out = [
+        node for node in ast.walk(clause) if isinstance(node, ast.Raise | ast.Return | ast.Break | ast.Continue)
+    ]
+    if clause.body[-1] not in ways_out:
+        return False
+    return all(ast.unparse(way_out) in ("raise", f"raise {clause.name}") for way_out in ways_out)

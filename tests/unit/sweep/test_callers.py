@@ -56,8 +56,10 @@ def handlers(tmp_path, monkeypatch):
         handling("store.claim_all()"),
         handling("claim_all()", f"except ClientError as error: log(error.code == '{CODE}')"),
         handling("again()") + "def again(): claim_all(); more()\ndef more(): again()",
+        handling("claim_all()", f"except ClientError as error:\n  if error.code != '{CODE}': raise"),
+        handling("claim_all()", f"except ClientError as error:\n  if error.code == '{CODE}': raise Taken\n  raise"),
     ],
-    ids=["by its class", "by its code", "through a cycle"],
+    ids=["by its class", "by its code", "through a cycle", "others are raised again", "as an error of its own"],
 )
 def test_an_error_is_handled_if_each_chain_of_callers_names_it(handlers, api):
     assert handlers({"api.py": api}) == ["api.py:3"]
@@ -84,6 +86,12 @@ def test_tests_and_files_that_are_no_python_are_no_callers(handlers):
 )
 def test_one_caller_without_a_handler_leaves_the_error_unhandled(handlers, api):
     assert handlers({"api.py": api}) == []
+
+
+@pytest.mark.excuse("handled-by-callers")
+@pytest.mark.parametrize("end", ["raise", "raise error"])
+def test_a_clause_that_only_raises_the_error_again_is_no_handler(handlers, end):
+    assert handlers({"api.py": handling("claim_all()", f"except {CODE} as error: log(error); {end}")}) == []
 
 
 def test_a_handler_of_a_function_further_in_does_not_count(handlers):

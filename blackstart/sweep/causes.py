@@ -11,9 +11,16 @@ from blackstart.sweep.faults import CHANGES
 from blackstart.sweep.outcome import Finding
 from blackstart.sweep.runs import Call
 
-STATEMENT: Final = re.compile(r'"(?:TableName|\w*Expression|Statement)": "[^"]*"')
+IN_STRING: Final = r'(?:[^"\\]|\\.)*'
+"""Text within a JSON string, in which PartiQL's quoted names are escaped."""
+STATEMENT: Final = re.compile(rf'"(?:TableName|\w*Expression|Statement)": "{IN_STRING}"')
 """The parts of a request that are the same for all calls from one line."""
-ADDITION: Final = re.compile(r'"UpdateExpression": "[^"]*(\bADD\b|list_append|[+-])|"Action": "ADD"', re.IGNORECASE)
+ADDITION: Final = re.compile(
+    rf'"UpdateExpression": "{IN_STRING}(\bADD\b|list_append|[+-])'
+    rf'|"Statement": "{IN_STRING}\bSET\b{IN_STRING}(list_append|[+-])'
+    r'|"Action": "ADD"',
+    re.IGNORECASE,
+)
 """An update whose result depends on the old value."""
 RETRY: Final = "Let the SDK retry (max_attempts above 1), or repeat the call yourself."
 REPEATABLE: Final = (

@@ -44,7 +44,8 @@ def keep_call_ids_unique(patch: pytest.MonkeyPatch) -> None:
         return
     patch.setattr(endpoint, "uuid", SimpleNamespace(uuid4=_random_id), raising=False)
     tokens = ("before-parameter-build.dynamodb", _add_tokens)  # runs before botocore's handler for all services
-    patch.setattr(handlers, "BUILTIN_HANDLERS", [*handlers.BUILTIN_HANDLERS, tokens])
+    if tokens not in handlers.BUILTIN_HANDLERS:
+        handlers.BUILTIN_HANDLERS.append(tokens)  # for good: a patched copy would lose what moto adds on its import
 
 
 def _random_id() -> UUID:

@@ -117,6 +117,15 @@ def _always_raises_again(clause: ast.ExceptHandler) -> bool:
     ways_out = [
         node for node in ast.walk(clause) if isinstance(node, ast.Raise | ast.Return | ast.Break | ast.Continue)
     ]
-    if clause.body[-1] not in ways_out:
+    if not _ends_in_raise(clause.body):
         return False
     return all(ast.unparse(way_out) in ("raise", f"raise {clause.name}") for way_out in ways_out)
+
+
+def _ends_in_raise(block: Sequence[ast.stmt]) -> bool:
+    match block:
+        case [*_, ast.Raise()]:
+            return True
+        case [*_, ast.If(body=body, orelse=orelse)]:
+            return _ends_in_raise(body) and _ends_in_raise(orelse)
+    return False

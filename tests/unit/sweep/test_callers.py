@@ -89,9 +89,9 @@ def test_one_caller_without_a_handler_leaves_the_error_unhandled(handlers, api):
 
 
 @pytest.mark.excuse("handled-by-callers")
-@pytest.mark.parametrize("end", ["raise", "raise error"])
+@pytest.mark.parametrize("end", ["raise", "raise error", "if loud: alert(); raise\n  else: raise"])
 def test_a_clause_that_only_raises_the_error_again_is_no_handler(handlers, end):
-    assert handlers({"api.py": handling("claim_all()", f"except {CODE} as error: log(error); {end}")}) == []
+    assert handlers({"api.py": handling("claim_all()", f"except {CODE} as error:\n  log(error)\n  {end}")}) == []
 
 
 def test_a_handler_of_a_function_further_in_does_not_count(handlers):

@@ -25,14 +25,14 @@ ADDITION: Final = re.compile(
 RETRY: Final = "Let the SDK retry (max_attempts above 1), or repeat the call yourself."
 REPEATABLE: Final = (
     "Make the write safe to repeat: a transaction with an idempotency token (ClientRequestToken), or a condition on an "
-    "id of this operation that the write stores in the item."
+    "id of this operation that the write stores in the item. If that condition fails, take the write for done."
 )
 OWN_WRITE: Final = (
-    "Let the condition recognise its own write: store a token of this call in the item, and add 'OR token = :token'. "
+    "Let the condition recognise its own write: store an id of this call in the item, and add 'OR call_id = :id'. "
     "Or, when the condition fails, read the item with ConsistentRead=True and see whose write it is."
 )
 OWN_ADDITION: Final = (
-    "Store a token of this call in the item. When the condition fails, read the item with ConsistentRead=True and see "
+    "Store an id of this call in the item. When the condition fails, read the item with ConsistentRead=True and see "
     "whose write it is. Do not let the condition pass for the retry, which would then add a second time."
 )
 OWN_DELETION: Final = "When the condition fails and the item is gone, take the deletion for done."

@@ -50,7 +50,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--blackstart-endpoint", metavar="URL", help="take over the endpoint that tests name: http://localhost:8000")
     add("--blackstart-seed", action="append", default=[], metavar="[TABLE=]FILE", help="tables or items to begin with")
     add("--blackstart-faults", default="default", metavar="A,B", help="default, all, or names of faults to sweep with")
-    add("--blackstart-every-call", action="store_true", help="also sweep repeated calls from the same line")
+    add("--blackstart-every-call", action="store_true", help="also sweep calls that differ only in their data")
     add("--blackstart-time-limit", type=float, default=inf, metavar="SECONDS", help="try no more faults after this")
     add("--blackstart-accept", action="append", default=[], metavar="LABEL", help="accept a finding or an untested gap")
 

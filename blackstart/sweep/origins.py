@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import sys
 import sysconfig
+from collections.abc import Hashable
 from pathlib import Path
 from traceback import walk_stack
 from typing import Any, Final
@@ -17,6 +19,9 @@ FIXTURES: Final = {"call_fixture_func", "setUp", "tearDown", "asyncSetUp", "asyn
 STANDARD_LIBRARY: Final = sysconfig.get_path("stdlib")
 SLIPS: Final = (LookupError, AttributeError, TypeError, NameError)
 """Errors that are bugs of an ``except`` block, unless it raises them ``from`` the error that it handles."""
+CLAUSE: Final = re.compile(r'"(?:ConditionExpression|UpdateExpression|ReturnValues|Action)": "[^"]*"|"Expected":')
+"""The parts of a write that decide what its retry does."""
+PLACEHOLDER: Final = re.compile(r"[#:]\w+")
 
 
 class Origins:
@@ -26,15 +31,19 @@ class Origins:
         self._root = root
         self._test = root
         self.by_id: dict[str, Origin] = {}
+        self.variants: dict[str, Hashable] = {}
+        """The form and the callers of each call. One line may have several, and each can go wrong in its own way."""
         self.endpoints: set[str] = set()
         """Where DynamoDB calls were sent, also by fixtures."""
 
     def begin(self, test: Path) -> None:
-        self._test, self.by_id = test, {}
+        self._test, self.by_id, self.variants = test, {}, {}
 
     def __call__(self, request: Any, **_: object) -> None:
-        self.by_id[_header(request, "amz-sdk-invocation-id")] = self._origin()
+        call = _header(request, "amz-sdk-invocation-id")
+        self.by_id[call] = self._origin()
         if _header(request, "X-Amz-Target").startswith("DynamoDB"):
+            self.variants[call] = _form(_text(request.body)), self._callers()
             url = urlsplit(request.url)
             self.endpoints.add(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
 
@@ -69,6 +78,18 @@ class Origins:
             in_library = bool(installed)
         return Origin(tuple(lines), by)
 
+    def _callers(self) -> frozenset[tuple[str, int]]:
+        """The lines through which a test has reached the SDK, without its own."""
+        lines = set()
+        for frame, number in walk_stack(sys._getframe()):
+            if frame.f_globals.get("__name__", "").startswith("_pytest."):
+                break
+            file = frame.f_code.co_filename
+            shown = file.rpartition("-packages/")[2].removeprefix(f"{self._root}/")
+            if self._author(file, shown) != "test":
+                lines.add((file, number))
+        return frozenset(lines)
+
     def _author(self, file: str, shown: str) -> str:
         if file == str(self._test) or is_test_code(shown):
             return "test"
@@ -80,8 +101,16 @@ def is_test_code(file: str) -> bool:
     return not {"tests", "test", "conftest.py"}.isdisjoint(Path(file).parts)
 
 
+def _form(body: str) -> frozenset[str]:
+    """A request's clauses without their placeholders, which some libraries number anew for each call."""
+    return frozenset(PLACEHOLDER.sub("", clause) for clause in CLAUSE.findall(body))
+
+
 def _header(request: Any, name: str) -> str:
-    value = request.headers.get(name, "")
+    return _text(request.headers.get(name, ""))
+
+
+def _text(value: object) -> str:
     return value.decode() if isinstance(value, bytes) else str(value)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple
@@ -52,13 +53,13 @@ class Outcome:
     inapplicable: int = 0
     """Faults that cannot happen to their call, as ``stale`` to a consistent read."""
     same_line: int = 0
-    """Faults that were not tried, because they had been at an earlier call from the same line."""
+    """Faults that were not tried, because they had been at an earlier call that differed only in its data."""
     findings: list[Finding] = field(default_factory=list)
     gaps: dict[Gap, str] = field(default_factory=dict)
     """Each with a detail, which may be empty."""
     excused: list[Excused] = field(default_factory=list)
-    done: set[tuple[str, tuple[str, ...]]] = field(default_factory=set)
-    """Each fault that has been tried, with the site of its call."""
+    done: set[Hashable] = field(default_factory=set)
+    """The case of each trial that has been made."""
 
     def leave(self, gap: Gap, detail: str = "") -> None:
         """Note that something was left untested."""

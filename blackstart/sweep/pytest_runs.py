@@ -220,7 +220,8 @@ class Reruns:
         """A call that the server logged, with what only its client knows."""
         origin = self._origins.by_id.get(call.id, Origin())
         failed, error = call.id in self._errors.by_id, self._errors.code_of(call.id)
-        return call._replace(origin=origin, request=self._as_sent(call.request), failed=failed, error=error)
+        request, variant = self._as_sent(call.request), self._origins.variants.get(call.id)
+        return call._replace(origin=origin, request=request, failed=failed, error=error, variant=variant)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:

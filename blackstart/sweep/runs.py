@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -30,6 +30,8 @@ class Call(NamedTuple):
     """The SDK is known to have raised an error."""
     error: str = ""
     """Its code, if the server has sent it."""
+    variant: Hashable = None
+    """What sets it apart from other calls of its site, other than its data."""
 
     @property
     def site(self) -> tuple[str, ...]:
@@ -46,6 +48,11 @@ class Trial(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.fault} at {self.call.operation} number {self.nth}"
+
+    @property
+    def case(self) -> Hashable:
+        """What it has in common with the trials that would only repeat it."""
+        return self.fault, self.call.site, self.call.variant
 
     def call_in(self, run: Run) -> Call | None:
         """The call of a run that the fault selects."""

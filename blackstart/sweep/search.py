@@ -63,7 +63,7 @@ class Sweep:
         Results are added to ``outcome`` as they come."""
         outcome = outcome or Outcome()
         earlier = set() if self._every_call else set(outcome.done)
-        self._sweep(first, rerun, progress, outcome, lambda trial: (trial.fault, trial.call.site) not in earlier)
+        self._sweep(first, rerun, progress, outcome, lambda trial: trial.case not in earlier)
         return outcome
 
     def _sweep(
@@ -106,7 +106,7 @@ class Sweep:
         for number, trial in enumerate(trials, 1):
             if not is_due(trial):
                 continue
-            if (trial.fault, trial.call.site) in outcome.done and not self._every_call:
+            if trial.case in outcome.done and not self._every_call:
                 outcome.same_line += 1
                 continue
             if judge.obstacle is not None:
@@ -119,7 +119,7 @@ class Sweep:
             if judge.attempt(trial):
                 self._surveyed.add(trial.call.site)
                 if trial.call.origin.lines:
-                    outcome.done.add((trial.fault, trial.call.site))
+                    outcome.done.add(trial.case)
         judge.finish()
 
     def _trials(self, run: Run) -> Iterator[Trial]:

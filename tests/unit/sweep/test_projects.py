@@ -165,6 +165,14 @@ def test_calls_are_told_apart_in_a_test_that_fixes_uuids():
     assert "Faults tried: 10. Findings: 0." in run(*SWEEP, "fixed_ids.py", "--blackstart-every-call", code=0)
 
 
+def test_a_line_is_swept_for_each_of_its_conditions_and_callers():
+    said = run(*SWEEP, "one_line.py", "--blackstart-faults=cut-after", code=1)
+    assert "FAILED one_line.py::test_conditions" in said
+    assert "FAILED one_line.py::test_callers" in said
+    assert "Left out as repeated-calls:\n  1 fault in one_line.py::test_data\n" in said
+    assert "Faults tried: 6. Findings: 1." in said
+
+
 def test_any_command_is_swept():
     said = sweep_program("shop.charge(table)", "--faults", "cut-after", code=1)
     assert "did its work twice" in said

@@ -1,4 +1,4 @@
-"""An application with one flaw in each function but the last."""
+"""An application with one flaw in most of its functions."""
 
 import time
 import uuid
@@ -51,3 +51,19 @@ def create(dynamodb, name="orders"):
 
 def log(table):
     table.put_item(Item={"pk": str(uuid.uuid4()), "at": int(time.time())})
+
+
+def save(table, item, **options):
+    try:
+        table.put_item(Item=item, **options)
+    except ClientError:
+        return False
+    return True
+
+
+def reserve(table, key):
+    return save(table, {"pk": key}, ConditionExpression="attribute_not_exists(pk)")
+
+
+def reserve_if_free(table, key):
+    reserve(table, key)

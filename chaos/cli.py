@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import importlib
 import sys
 from collections.abc import Sequence
+from functools import cache
 from itertools import groupby
+from types import ModuleType
 from typing import Annotated, Any
 
 import typer
@@ -55,11 +58,25 @@ def with_bare_switches(command: Any, ctx: Any) -> Any:
     return command
 
 
+@cache
+def _import_without_collections(name: str) -> ModuleType:
+    """Import a module, and exempt what exists by then from garbage collection.
+
+    Classes and schemas last as long as the process. Searching them for cycles only delays its start and its exit.
+    """
+    gc.disable()
+    try:
+        return importlib.import_module(name)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
 def load_command(name: str) -> Any:
     """Import the command ``name`` and return its click command. Raises :class:`PlatformError` on failure."""
     registered = commands()[name]
     try:
-        module = importlib.import_module(registered.module)
+        module = _import_without_collections(registered.module)
         application = getattr(module, registered.attribute)
     except ModuleNotFoundError as error:
         ours = (error.name or "").split(".")[0] in {"chaos", "cluster", "loadgen", "reports", "canaries"}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import re
@@ -49,6 +50,16 @@ def test_wrong_usage(argv: list[str], code: int, text: str, capfd: pytest.Captur
     assert text in err
     assert out == "", "stdout is for JSON"
     assert "Traceback" not in err
+
+
+def test_garbage_is_collected_again_once_a_command_is_imported(tmp_path, monkeypatch):
+    (tmp_path / "some_command.py").write_text("import gc\nWAS_COLLECTING = gc.isenabled()\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert not cli._import_without_collections("some_command").WAS_COLLECTING
+    assert gc.isenabled()
+    with pytest.raises(ModuleNotFoundError):
+        cli._import_without_collections("no_such_command")
+    assert gc.isenabled()
 
 
 def test_ctrl_c_is_told_in_one_line(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:

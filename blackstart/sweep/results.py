@@ -97,4 +97,5 @@ def conclude(claims: Sequence[Claim], accepted: Collection[str] = (), stop: Stop
         if claim.id == TRIED:
             claim = replace(claim, text=proved)
         worded.append(claim)
-    return decide(worded, "The application", f"under {counted(faults_tried(claims), 'fault')}", accepted, stop)
+    setting = f"in a sweep of {counted(faults_tried(claims), 'fault')}"
+    return decide(worded, "The application", setting, accepted, stop)

@@ -97,7 +97,10 @@ def test_a_finding_repeats_between_undisturbed_runs_that_agree(script, labels, e
 @pytest.mark.parametrize("disturbed", [RAISES_ERROR, OK, hidden(FAILS), hidden(TWICE)])
 def test_a_fault_that_the_application_noticed_is_blamed_for_a_broken_process(disturbed):
     decision = swept(OK, OK, disturbed, *[REFUSES] * 5)
-    assert decision.sentence == "The application failed: under 1 fault, cut-after at PutItem left the process broken."
+    assert (
+        decision.sentence
+        == "The application failed: in a sweep of 1 fault, cut-after at PutItem left the process broken."
+    )
 
 
 def test_damage_that_shows_only_in_the_next_trial_is_blamed_on_the_earlier_fault():

@@ -36,9 +36,9 @@ def _compiles(value: str) -> str:
     return value
 
 
-Regex = Annotated[str, AfterValidator(_compiles)]
 Exact = Annotated[str, Field(json_schema_extra=EXACT)]
 """Text such as a path or a label, in which a variable without a value is a mistake."""
+Regex = Annotated[Exact, AfterValidator(_compiles)]
 
 
 def as_selectors(value: Any) -> Any:

@@ -81,10 +81,10 @@ class Traits(Strict):
     recheck: Duration | None = Field(
         default=None, gt=0, description="run a container's own health check this often while its health is awaited"
     )
-    data_shared_with: list[str] | None = Field(
+    data_shared_with: list[Exact] | None = Field(
         default=None, description="services or containers that also mount its data, and lose power with it"
     )
-    data_overlaps: list[str] | None = Field(
+    data_overlaps: list[Exact] | None = Field(
         default=None, description="its mount points that lie below data and keep their power, or show data again"
     )
     files: FilePatterns | None = None

@@ -104,6 +104,9 @@ def test_mistakes_in_the_file_are_named(tmp_path: Path, text: str, said: str) ->
         "{labels: {stack: '${FORGOTTEN}'}}",
         "{kubernetes: {context: '${FORGOTTEN}', namespace: shop}, nodes: {web: {}}}",
         "{compose: shop, load: {urls: ['http://localhost/${FORGOTTEN}']}}",
+        "{compose: shop, explore: {survives: [crash], log-lines: ['${FORGOTTEN}']}}",
+        "{compose: shop, nodes: {db: {data-shared-with: ['${FORGOTTEN}']}}}",
+        "{compose: shop, nodes: {db: {data-overlaps: ['${FORGOTTEN}']}}}",
     ],
 )
 def test_a_setting_with_a_variable_that_has_no_value_is_refused(tmp_path, text):

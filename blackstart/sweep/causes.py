@@ -73,7 +73,7 @@ class Sighting(NamedTuple):
 
 
 def sighting_of(finding: Finding, label: str, test: str) -> Sighting:
-    return Sighting(int(harm_of(finding)), place_of(finding), remedy_for(finding), label, test)
+    return Sighting(int(harm_of(finding)), place_of(finding.trial.call), remedy_for(finding), label, test)
 
 
 def by_cause(sightings: Iterable[Sighting]) -> list[list[Sighting]]:
@@ -118,8 +118,7 @@ def _remedy_for_a_condition(call: Call) -> str:
     return OWN_WRITE
 
 
-def place_of(finding: Finding) -> str:
-    call = finding.trial.call
+def place_of(call: Call) -> str:
     if call.origin.lines:
         return f"{call.operation} at {call.origin.lines[0]}"
     return f"{call.operation} with {', '.join(STATEMENT.findall(call.request)) or 'any request'}"

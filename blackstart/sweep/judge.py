@@ -135,8 +135,7 @@ class Judge:
 
     def _flaky(self, run: Run) -> None:
         self._is_flaky = True
-        self._outcome.excused.append(Excuse.FLAKY_TEST.of(f"without a fault, {run.failure}"))
-        self._outcome.leave(Gap.FLAKY_TEST)
+        self._outcome.leave_as_flaky(run)
 
     def _control(self) -> bool:
         """Run the test without a fault until it works as usual. False if it no longer does."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple
 
-from blackstart.excuses import Excused
+from blackstart.excuses import Excuse, Excused
 from blackstart.sweep.runs import Run, Trial
 
 
@@ -60,7 +60,16 @@ class Outcome:
     excused: list[Excused] = field(default_factory=list)
     done: set[Hashable] = field(default_factory=set)
     """The case of each trial that has been made."""
+    disturbed: set[str] = field(default_factory=set)
+    """The places of the calls that a fault has hit."""
+    cut_off: set[str] = field(default_factory=set)
+    """The places of the calls that had faults left at the time limit."""
 
     def leave(self, gap: Gap, detail: str = "") -> None:
         """Note that something was left untested."""
         self.gaps.setdefault(gap, detail)
+
+    def leave_as_flaky(self, run: Run) -> None:
+        """Note a run that has failed without a fault, although an earlier one passed."""
+        self.excused.append(Excuse.FLAKY_TEST.of(f"without a fault, {run.failure}"))
+        self.leave(Gap.FLAKY_TEST)

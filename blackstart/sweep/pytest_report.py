@@ -46,11 +46,14 @@ class Result(NamedTuple):
     inapplicable: int = 0
     endpoints: Sequence[str] = ()
     """Others than ours, to which it has sent DynamoDB calls."""
+    disturbed: Sequence[str] = ()
+    cut_off: Sequence[str] = ()
 
 
 def result_of(test: str, outcome: Outcome, accepted: Collection[str], endpoints: Sequence[str] = ()) -> Result:
     sightings = [sighting for sighting, _ in sightings_of(test, outcome, accepted)]
-    return Result(claims_of(test, outcome, accepted), sightings, outcome.inapplicable, endpoints)
+    claims = claims_of(test, outcome, accepted)
+    return Result(claims, sightings, outcome.inapplicable, endpoints, list(outcome.disturbed), list(outcome.cut_off))
 
 
 def attach(report: pytest.TestReport, result: Result) -> None:
@@ -62,7 +65,7 @@ def attach(report: pytest.TestReport, result: Result) -> None:
 def _result_from(fields: dict[str, Any]) -> Result:
     sightings = [Sighting(*each) for each in fields["sightings"]]
     claims = list(map(_claim_from, fields["claims"]))
-    return Result(claims, sightings, fields["inapplicable"], fields["endpoints"])
+    return Result(**fields)._replace(claims=claims, sightings=sightings)
 
 
 def _claim_from(fields: dict[str, Any]) -> Claim:
@@ -77,7 +80,7 @@ class Failures:
         self._first: dict[tuple[str, str], Sighting] = {}
 
     def add_to(self, report: pytest.TestReport, outcome: Outcome, accepted: Collection[str]) -> None:
-        texts = []
+        texts, output = [], []
         for sighting, finding in sightings_of(report.nodeid, outcome, accepted):
             first = self._first.get(sighting.cause)
             if first is not None and first.harm <= sighting.harm:
@@ -85,8 +88,10 @@ class Failures:
             else:
                 self._first[sighting.cause] = sighting
                 texts.append(_text(finding))
+                output += [(f"{title}, with {finding.trial}", text) for title, text in finding.run.output]
         if texts:
             report.outcome, report.longrepr = "failed", "\n\n".join(texts)
+            report.sections = output
 
 
 def _text(finding: Finding) -> str:
@@ -122,6 +127,8 @@ class Summary:
         self._claims: list[Claim] = []
         self._sightings: list[Sighting] = []
         self._endpoints: set[str] = set()
+        self._disturbed: set[str] = set()
+        self._cut_off: set[str] = set()
         self._reported = 0
         self._inapplicable = 0
         self._deselected = 0
@@ -155,6 +162,8 @@ class Summary:
         self._sightings += result.sightings
         self._inapplicable += result.inapplicable
         self._endpoints.update(result.endpoints)
+        self._disturbed.update(result.disturbed)
+        self._cut_off.update(result.cut_off)
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         # pytest and xdist also stop themselves this way, with other types.
@@ -187,6 +196,10 @@ class Summary:
             return
         limit = None if self._config.option.verbose > 0 else CASES_SHOWN
         terminalreporter.section("blackstart sweep")
+        if untried := self._cut_off - self._disturbed:
+            terminalreporter.line("Calls that met no fault within the time limit:")
+            for place in sorted(untried):
+                terminalreporter.line(f"  {place}")
         for line in summary(self._decision, self._sightings, self._inapplicable, HOW_TO_ACCEPT, limit):
             terminalreporter.line(line)
         for endpoint in sorted(self._endpoints):
@@ -196,4 +209,4 @@ class Summary:
         if not local_port(endpoint):
             return f"Calls to {endpoint} cannot be swept. Let those clients name no endpoint, or one on localhost."
         command = shlex.join(["pytest", *self._config.invocation_params.args, f"--blackstart-endpoint={endpoint}"])
-        return f"To sweep the calls to {endpoint}, stop what listens there, and run:\n  {command}"
+        return f"To sweep the calls to {endpoint}, stop any server that listens there, and run:\n  {command}"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import signal
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -14,6 +15,7 @@ from itertools import pairwise
 from math import inf
 from pathlib import Path
 from traceback import walk_tb
+from types import TracebackType
 from typing import Any, Final, cast
 
 import pytest
@@ -42,6 +44,7 @@ from blackstart.testing import BlackstartError, Database
 BROKEN_TIMEOUT_S: Final = 60.0
 """For a test's first run in a broken process, where it may wait for a lock that is never released."""
 MISSING_TABLE: Final = "a table is missing. If it is made before the tests, add --blackstart-seed=FILE"
+UNLIKE_A_MOCK: Final = "if it passes without the sweep, see 'Differences from mocks' in the manual"
 
 
 class Reruns:
@@ -58,6 +61,10 @@ class Reruns:
         self._failures = Failures()
         self._outcomes: dict[pytest.Item, Outcome] = {}
         """Of the tests that have not been reported yet."""
+        self._first_reports: dict[pytest.Item, list[pytest.TestReport]] = {}
+        """Of the tests that have passed in the first pass, and have not been reported yet."""
+        self._endpoints: defaultdict[pytest.Item, set[str]] = defaultdict(set)
+        """Others than ours, which each test has called."""
         self._is_silent = False
         """Whether the present run's reports are thrown away."""
         self._origins = Origins(config.rootpath)
@@ -89,35 +96,47 @@ class Reruns:
         is_alone = not hasattr(session.config, "workerinput") and not getattr(option, "numprocesses", None)
         will_run = not option.collectonly and (option.continue_on_collection_errors or not session.testsfailed)
         if option.blackstart_time_limit < inf and is_alone and will_run:
-            self._survey(session.items)
+            self._survey(session.items, option.maxfail or inf)
         return (yield)
 
-    def _survey(self, items: list[pytest.Item]) -> None:
+    def _survey(self, items: list[pytest.Item], failures_max: float) -> None:
         """Go through all tests once beforehand, with one fault for each calling line."""
         start = self._database.snapshot()
         announced: set[Path] = set()
+        failures = 0
         for item, following in pairwise([*items, None]):
             assert item is not None
-            is_last = self._sweep.is_over or bool(self._broken_by)
+            is_last = self._sweep.is_over or bool(self._broken_by) or failures >= failures_max
             if not is_last:
                 if item.path not in announced:
                     announced.add(item.path)
                     announce_first_pass(item)
-                self._survey_one(item)
+                if not self._survey_one(item):
+                    failures += 1
             with suppress(Exception):  # the run that is reported will meet it again
                 item.session._setupstate.teardown_exact(None if is_last else following)
             if is_last:
                 break
         self._database.restore(start)
 
-    def _survey_one(self, item: pytest.Item) -> None:
+    def _survey_one(self, item: pytest.Item) -> bool:
+        """False if the test fails without a fault."""
         self._start, self._timeout_s = self._database.snapshot(), 0.0
         faults = self._database.faults_injected
         reports = self._play(item, None, is_silent=True)
-        has_passed = not self._run.failure and all(report.passed for report in reports)
+        if any(report.skipped for report in reports):
+            return True
+        if self._has_failed(reports):
+            return False
+        self._first_reports[item] = reports
         is_exempt, _ = marker_of(item)
-        if has_passed and not is_exempt and self._run.calls and faults == self._database.faults_injected:
+        if not is_exempt and self._run.calls and faults == self._database.faults_injected:
             self._search(item, reports[1].duration, self._sweep.survey)
+        return True
+
+    def _has_failed(self, reports: list[pytest.TestReport]) -> bool:
+        """Whether the last run has failed. Its reports do not show that of a subtest, or of a silent run."""
+        return bool(self._run.failure) or any(report.failed for report in reports)
 
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool:
         exempt, accepted = marker_of(item)[0], _accepted_by(item)
@@ -127,23 +146,27 @@ class Reruns:
         faults = self._database.faults_injected
         reports = self._play(item, None)
         outcome = self._outcomes.setdefault(item, Outcome())
-        endpoints = self._other_endpoints()
+        first_reports = self._first_reports.pop(item, [])
         exclusions = []
         if self._broken_by and any(report.failed for report in reports):
             self._spare(item, reports, outcome)
         elif exempt:
+            reports = first_reports or reports
             exclusions.append(left_out("exempt-tests", item.nodeid))
         elif any(report.skipped for report in reports):
             exclusions.append(left_out("skipped-tests", item.nodeid))
-        elif any(report.failed for report in reports) or self._run.failure:  # as in a subtest
-            errors = [call.error for call in self._run.calls if call.failed]
-            misses_a_table = errors[-1:] == ["ResourceNotFoundException"]  # an earlier one only asked if it exists
-            outcome.leave(Gap.FAILING_TEST, MISSING_TABLE if misses_a_table else "")
+        elif self._run.failure and first_reports:
+            # Without a time limit, too, the first run is the one that is reported.
+            reports = first_reports
+            outcome.leave_as_flaky(self._run)
+        elif self._has_failed(reports):
+            outcome.leave(Gap.FAILING_TEST, _advice_on(self._run))
         elif self._run.calls and faults != self._database.faults_injected:
             outcome.leave(Gap.OWN_FAULTS)
         elif self._run.calls:
             self._search(item, reports[1].duration, self._sweep.search)
         self._failures.add_to(reports[-2], outcome, accepted)
+        endpoints = sorted(self._endpoints.pop(item))
         if endpoints and not exclusions:
             outcome.leave(Gap.OTHER_ENDPOINT, ", ".join(endpoints))
         rest = pytest.CallInfo.from_call(partial(item.session._setupstate.teardown_exact, nextitem), "teardown")
@@ -157,11 +180,11 @@ class Reruns:
         item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
         return True
 
-    def _other_endpoints(self) -> list[str]:
+    def _other_endpoints(self) -> set[str]:
         """Those that have been called since this was last asked."""
         called, self._origins.endpoints = self._origins.endpoints, set()
         ours = {local_port(url) for url in (self._database.endpoint, *self._database.server.endpoints.values())}
-        return sorted(url for url in called if local_port(url) not in ours)
+        return {url for url in called if local_port(url) not in ours}
 
     def _spare(self, item: pytest.Item, reports: list[pytest.TestReport], outcome: Outcome) -> None:
         """Report a test that fails in a broken process as skipped."""
@@ -196,8 +219,12 @@ class Reruns:
 
     def _play(self, item: pytest.Item, trial: Trial | None, *, is_silent: bool = False) -> list[pytest.TestReport]:
         self._run, self._trial, self._is_silent = Run(), trial, is_silent
+        item._report_sections.clear()  # or each report would have the output of all earlier runs
         # With its parent as the next item, only the test's own fixtures are torn down.
-        return runtestprotocol(item, log=False, nextitem=cast(pytest.Item, item.parent))
+        reports = runtestprotocol(item, log=False, nextitem=cast(pytest.Item, item.parent))
+        self._run.output = reports[-2].sections
+        self._endpoints[item] |= self._other_endpoints()
+        return reports
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, fixturedef: pytest.FixtureDef[object]) -> Generator[None, object, object]:
@@ -227,18 +254,37 @@ class Reruns:
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:
         report = yield  # first, because unittest's failures get into ``call`` only now
         if call.excinfo is not None and not self._run.failure:
-            frames = walk_tb(call.excinfo.tb)
-            line = next((number for frame, number in frames if frame.f_code.co_filename == str(item.path)), 0)
             summary = call.excinfo.exconly().partition("\n  ")[0]  # without the diff that pytest adds
-            where = f" in line {line}" if line else ""
-            self._run.failure = f"the test failed{where}: {summary}"
+            self._run.failure = f"the test failed{_where(item, call.excinfo.tb)}: {summary}"
             if self._trial is not None and (disturbed := self._trial.call_in(self._run)):
                 self._run.error_reported = self._errors.came_from(disturbed.id, call.excinfo.value)
                 if self._errors.is_failed_condition(disturbed.id, call.excinfo.value):
                     self._run.handlers = handlers_of(call.excinfo.value, disturbed.error, item.path)
         if self._is_silent and report.failed and call.when == "call":
+            self._run.failure = self._run.failure or f"the test failed: {report.longrepr}"  # a strict xfail has passed
             report.outcome = "passed"  # pytest publishes a subtest's report at once
         return report
+
+
+def _advice_on(run: Run) -> str:
+    """What may help a test that fails without a fault."""
+    errors = [call.error for call in run.calls if call.failed]
+    if errors[-1:] == ["ResourceNotFoundException"]:  # an earlier one only asked if it exists
+        return MISSING_TABLE
+    if run.calls:
+        return UNLIKE_A_MOCK
+    return ""
+
+
+def _where(item: pytest.Item, traceback: TracebackType) -> str:
+    """The test's line in a traceback, as the end of a clause. An inherited test has it in another file."""
+    definition, _, _ = item.reportinfo()
+    for frame, line in walk_tb(traceback):
+        if frame.f_code.co_filename == str(item.path):
+            return f" in line {line}"
+        if frame.f_code.co_filename == str(definition):
+            return f" in line {line} of {item.location[0]}"
+    return ""
 
 
 def _accepted_by(item: pytest.Item) -> list[str]:

@@ -76,7 +76,7 @@ def _refuted(finding: Finding, accepted: Collection[str]) -> Claim:
 def _in_doubt(test: str, finding: Finding, accepted: Collection[str]) -> Claim:
     """The gap that stands for a finding in doubt. Whoever accepts the finding accepts the doubt too."""
     gap, call = Gap.SKIPPED_HANDLER, finding.trial.call
-    place = place_of(finding)
+    place = place_of(call)
     what = f"check that {shortened(finding.run.handlers)} allows for a retry that fails on its own write"
     excused = Excuse.HANDLED_BY_CALLERS.of(f"{test}: with {finding.trial.fault}, {call.error} from {place}")
     claim = Claim(gap.id, "untested", f"{gap.value.format(test=test)} ({what})", excused=(excused,))

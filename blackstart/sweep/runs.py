@@ -85,6 +85,8 @@ class Run:
     """A command failed and its output names that error, which is all that we can know of another process."""
     handlers: Sequence[str] = ()
     """If the failure is the disturbed call's failed condition, the lines at which callers handle it."""
+    output: Sequence[tuple[str, str]] = ()
+    """What pytest has captured, as titles and texts."""
 
 
 def timeout_for(usual_s: float) -> float:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 from blackstart.errors import InputError
-from blackstart.excuses import Excuse
+from blackstart.sweep.causes import place_of
 from blackstart.sweep.faults import CHANGES, FAULTS, ITEMS, RETRIED
 from blackstart.sweep.judge import Judge, Rerun
 from blackstart.sweep.outcome import Gap, Outcome
@@ -72,7 +72,7 @@ class Sweep:
         if not any(map(is_due, self._trials(first))):
             return
         if self.is_over:
-            outcome.leave(Gap.TIME_LIMIT)
+            _cut_off(self._trials(first), outcome)
             return
         try:
             if usual := self._usual_runs(first, rerun, outcome):
@@ -87,8 +87,7 @@ class Sweep:
             usual = [usual[1], rerun(None)]
         for run in usual:
             if run.failure:
-                outcome.excused.append(Excuse.FLAKY_TEST.of(f"before any fault, {run.failure}"))
-                outcome.leave(Gap.FLAKY_TEST)
+                outcome.leave_as_flaky(run)
                 return []
         if _sites(usual[0]) != _sites(usual[1]):
             outcome.leave(Gap.VARYING_CALLS)
@@ -113,11 +112,12 @@ class Sweep:
                 outcome.leave(judge.obstacle)
                 break
             if self.is_over:
-                outcome.leave(Gap.TIME_LIMIT)
+                _cut_off(trials[number - 1 :], outcome)
                 break
             progress(f"{number}/{len(trials)} {trial.fault} {trial.call.operation}")
             if judge.attempt(trial):
                 self._surveyed.add(trial.call.site)
+                outcome.disturbed.add(place_of(trial.call))
                 if trial.call.origin.lines:
                     outcome.done.add(trial.case)
         judge.finish()
@@ -132,6 +132,11 @@ class Sweep:
                 is_moot = fault == "cut-after" and call.operation in ONCE_ONLY and not self._every_call
                 if call.operation in FAULTS[fault] and not is_moot:
                     yield Trial(fault, call, counts[call.operation])
+
+
+def _cut_off(trials: Iterable[Trial], outcome: Outcome) -> None:
+    outcome.leave(Gap.TIME_LIMIT)
+    outcome.cut_off.update(place_of(trial.call) for trial in trials)
 
 
 def _is_eligible(call: Call) -> bool:

@@ -60,6 +60,13 @@ def test_without_the_option_the_command_that_has_it_is_printed(sweep, url):
 
 
 @pytest.mark.slow
+def test_an_endpoint_of_the_first_pass_is_reported_with_the_test_that_called_it(sweep, url):
+    said = sweep(url, "without_calls or remove", "--blackstart-time-limit=600", code=1, takes_over=False)
+    assert "test_remove calls DynamoDB at an endpoint of its own" in said
+    assert "test_without_calls[no-table] calls" not in said
+
+
+@pytest.mark.slow
 def test_each_cause_is_one_finding_and_the_worst_comes_first(sweep, url):
     said = sweep(url, "remove or charge or set_up", "--blackstart-faults=cut-after", code=1)
     listed = said.partition("Findings, worst first:\n")[2].splitlines()

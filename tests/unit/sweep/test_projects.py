@@ -222,3 +222,29 @@ def test_serve_seeds_only_tables_that_it_has_not_kept():
             admin = Admin([it["endpoint"]], it["access_key"], it["secret_key"], it["region"])
             status, answer = admin.call("DeleteItem", delete)
             assert (status, "Attributes" in answer) == (200, seeded)
+
+
+def test_a_finding_has_the_line_of_an_inherited_test_and_only_the_output_of_the_disturbed_run():
+    said = run(*SWEEP, "inherited.py", "--blackstart-faults=cut-after", "--blackstart-time-limit=600", code=1)
+    assert "the test failed in line 10 of any_backend.py: AssertionError" in said
+    assert "Captured stdout call, with cut-after at PutItem number 1" in said
+    assert (said.count("reserved: False"), said.count("reserved: True")) == (1, 0)
+
+
+@pytest.mark.parametrize("workers", ["-n0", "-n1"])
+def test_the_lines_that_a_time_limit_has_left_without_a_fault_are_named(workers):
+    said = run(*SWEEP, "swept.py", "-k", "twice", "--blackstart-time-limit=0", workers, code=5)
+    assert "no fault within the time limit:\n  UpdateItem at shop.py:10\n" in said
+
+
+def test_a_test_that_cannot_run_twice_is_not_failed_by_the_first_pass():
+    said = run(*SWEEP, "first_pass.py", "-k", "once or later", "--blackstart-time-limit=600", code=5)
+    assert "[untested:flaky-test]:\n  first_pass.py::test_once" in said
+    assert "2 passed" in said
+
+
+@pytest.mark.parametrize("test", ["failing", "mended"])
+def test_the_first_pass_hides_no_failure_and_stops_where_pytest_would(test):
+    tests = (f"first_pass.py::test_{test}", "first_pass.py::test_later")
+    assert "1 failed" in run(*SWEEP, *tests, "-x", "--blackstart-time-limit=600", code=1)
+    assert not Path("reached").exists()

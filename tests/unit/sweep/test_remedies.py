@@ -29,4 +29,4 @@ def test_an_update_that_adds_is_not_told_to_pass_its_condition_again(update, rem
 def test_a_call_without_a_known_line_is_placed_by_its_whole_statement():
     statement = json.dumps({"Statement": 'DELETE FROM "orders" WHERE pk = ?'})
     finding = Finding(Trial("cut-after", Call("1", "ExecuteStatement", statement), 1), Run(), [])
-    assert place_of(finding) == f"ExecuteStatement with {statement.strip('{}')}"
+    assert place_of(finding.trial.call) == f"ExecuteStatement with {statement.strip('{}')}"

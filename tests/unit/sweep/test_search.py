@@ -187,6 +187,14 @@ def test_a_time_limit_that_ends_a_sweep_halfway_leaves_it_invalid(monkeypatch):
     assert (outcome.tried, decision.exit_code, blocking(decision)) == (1, 3, ["untested:time-limit"])
 
 
+def test_a_time_limit_tells_the_lines_that_met_a_fault_from_those_that_met_none(monkeypatch):
+    clock = iter([0, 0, 0, inf])
+    monkeypatch.setattr("blackstart.sweep.search.now", lambda: next(clock))
+    both = replace(OK, calls=[PUT, PUT._replace(origin=Origin(("shop.py:2",), "application"))])
+    outcome = Sweep("default", 10).search(both, lambda trial: both, lambda text: None)
+    assert outcome.cut_off - outcome.disturbed == {"PutItem at shop.py:2"}
+
+
 @pytest.mark.parametrize("name", [FINDING, "cut-after PutItem", "cut-after", "PutItem"])
 def test_a_finding_is_accepted_in_several_forms_none_of_which_accepts_a_gap(name):
     assert swept(OK, OK, TWICE, OK, accepted=[name]).word == "passed"

@@ -22,6 +22,11 @@ def table():
     table.delete()
 
 
+@pytest.mark.parametrize("table", [None], ids=["no-table"])
+def test_without_calls(table):
+    assert table is None
+
+
 @pytest.mark.parametrize("times", [1, 2])
 def test_charge(table, times):
     for _ in range(times):

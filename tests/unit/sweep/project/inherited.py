@@ -1,0 +1,5 @@
+from any_backend import Reserving
+
+
+class TestDynamoDb(Reserving):
+    pass

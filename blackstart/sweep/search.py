@@ -52,7 +52,7 @@ class Sweep:
         sake of another's second fault. :meth:`search` tries the rest."""
 
         def is_new(trial: Trial) -> bool:
-            return trial.call.site not in self._surveyed
+            return trial.call.site not in self._surveyed and not _is_test_data(trial.call)
 
         self._sweep(first, rerun, progress, outcome, is_new)
 
@@ -136,7 +136,14 @@ class Sweep:
 
 def _cut_off(trials: Iterable[Trial], outcome: Outcome) -> None:
     outcome.leave(Gap.TIME_LIMIT)
-    outcome.cut_off.update(place_of(trial.call) for trial in trials)
+    outcome.cut_off.update(place_of(trial.call) for trial in trials if not _is_test_data(trial.call))
+
+
+def _is_test_data(call: Call) -> bool:
+    """Whether a test merely stores items to work on. Such lines may far outnumber the application's."""
+    if call.origin.by != "test":
+        return False
+    return call.operation in ("PutItem", "BatchWriteItem") and "Condition" not in call.request
 
 
 def _is_eligible(call: Call) -> bool:

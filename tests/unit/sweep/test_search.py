@@ -225,3 +225,16 @@ def test_a_survey_tries_each_line_once_and_the_search_the_rest():
     assert tried == [("cut-after", "shop.py:1"), ("cut-after", "shop.py:2")]
     sweep.search(both, partial(rerun, both), lambda text: None, outcome)
     assert tried[2:] == [("cut-after", "shop.py:1"), ("throttled", "shop.py:1"), ("throttled", "shop.py:2")]
+
+
+@pytest.mark.parametrize(
+    ("operation", "sent", "surveyed"),
+    [("PutItem", "{}", 0), ("PutItem", '{"ConditionExpression": "a = b"}', 1), ("UpdateItem", "{}", 1)],
+)
+def test_a_survey_leaves_the_storing_of_test_data_to_the_search(operation, sent, surveyed):
+    run = replace(OK, calls=[Call("1", operation, sent, Origin(("test_shop.py:1",), "test"))])
+    sweep, outcome = Sweep("cut-after", inf), Outcome()
+    sweep.survey(run, lambda trial: run, lambda text: None, outcome)
+    assert outcome.tried == surveyed
+    sweep.search(run, lambda trial: run, lambda text: None, outcome)
+    assert outcome.tried == 1

@@ -70,6 +70,6 @@ class Outcome:
         self.gaps.setdefault(gap, detail)
 
     def leave_as_flaky(self, run: Run) -> None:
-        """Note a run that has failed without a fault, although an earlier one passed."""
+        """Note a run that has failed without a fault, although another one passed."""
         self.excused.append(Excuse.FLAKY_TEST.of(f"without a fault, {run.failure}"))
         self.leave(Gap.FLAKY_TEST)

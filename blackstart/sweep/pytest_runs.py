@@ -63,6 +63,8 @@ class Reruns:
         """Of the tests that have not been reported yet."""
         self._first_reports: dict[pytest.Item, list[pytest.TestReport]] = {}
         """Of the tests that have passed in the first pass, and have not been reported yet."""
+        self._first_failures: dict[pytest.Item, Run] = {}
+        """The runs of those that have failed in it."""
         self._endpoints: defaultdict[pytest.Item, set[str]] = defaultdict(set)
         """Others than ours, which each test has called."""
         self._is_silent = False
@@ -103,36 +105,33 @@ class Reruns:
         """Go through all tests once beforehand, with one fault for each calling line."""
         start = self._database.snapshot()
         announced: set[Path] = set()
-        failures = 0
         for item, following in pairwise([*items, None]):
             assert item is not None
-            is_last = self._sweep.is_over or bool(self._broken_by) or failures >= failures_max
+            is_last = self._sweep.is_over or bool(self._broken_by) or len(self._first_failures) >= failures_max
             if not is_last:
                 if item.path not in announced:
                     announced.add(item.path)
                     announce_first_pass(item)
-                if not self._survey_one(item):
-                    failures += 1
+                self._survey_one(item)
             with suppress(Exception):  # the run that is reported will meet it again
                 item.session._setupstate.teardown_exact(None if is_last else following)
             if is_last:
                 break
         self._database.restore(start)
 
-    def _survey_one(self, item: pytest.Item) -> bool:
-        """False if the test fails without a fault."""
+    def _survey_one(self, item: pytest.Item) -> None:
         self._start, self._timeout_s = self._database.snapshot(), 0.0
         faults = self._database.faults_injected
         reports = self._play(item, None, is_silent=True)
         if any(report.skipped for report in reports):
-            return True
+            return
         if self._has_failed(reports):
-            return False
+            self._first_failures[item] = self._run
+            return
         self._first_reports[item] = reports
         is_exempt, _ = marker_of(item)
         if not is_exempt and self._run.calls and faults == self._database.faults_injected:
             self._search(item, reports[1].duration, self._sweep.survey)
-        return True
 
     def _has_failed(self, reports: list[pytest.TestReport]) -> bool:
         """Whether the last run has failed. Its reports do not show that of a subtest, or of a silent run."""
@@ -147,6 +146,8 @@ class Reruns:
         reports = self._play(item, None)
         outcome = self._outcomes.setdefault(item, Outcome())
         first_reports = self._first_reports.pop(item, [])
+        if item in self._first_failures and not self._has_failed(reports):
+            outcome.leave_as_flaky(self._first_failures[item])
         exclusions = []
         if self._broken_by and any(report.failed for report in reports):
             self._spare(item, reports, outcome)

@@ -237,9 +237,10 @@ def test_the_lines_that_a_time_limit_has_left_without_a_fault_are_named(workers)
     assert "no fault within the time limit:\n  UpdateItem at shop.py:10\n" in said
 
 
-def test_a_test_that_cannot_run_twice_is_not_failed_by_the_first_pass():
-    said = run(*SWEEP, "first_pass.py", "-k", "once or later", "--blackstart-time-limit=600", code=5)
-    assert "[untested:flaky-test]:\n  first_pass.py::test_once" in said
+@pytest.mark.parametrize("test", ["once", "warm"])
+def test_a_test_that_fails_in_only_one_of_the_two_passes_is_a_gap(test):
+    said = run(*SWEEP, "first_pass.py", "-k", f"{test} or later", "--blackstart-time-limit=600", code=5)
+    assert f"[untested:flaky-test]:\n  first_pass.py::test_{test}" in said
     assert "2 passed" in said
 
 

@@ -13,6 +13,11 @@ def test_once():
     REGISTERED.append("a class")
 
 
+def test_warm():
+    REGISTERED.append("a cache")
+    assert REGISTERED.count("a cache") > 1
+
+
 def test_failing():
     raise AssertionError
 

@@ -25,18 +25,26 @@ ADDITION: Final = re.compile(
 RETRY: Final = "Let the SDK retry (max_attempts above 1), or repeat the call yourself."
 REPEATABLE: Final = (
     "Make the write safe to repeat: a transaction with an idempotency token (ClientRequestToken), or a condition on an "
-    "id of this operation that the write stores in the item. If that condition fails, take the write for done."
+    "id of this operation that the write stores in the item. When the condition fails, read the item with "
+    "ConsistentRead=True: the write is done only if the item has that id."
 )
 OWN_WRITE: Final = (
-    "Let the condition recognise its own write: store an id of this call in the item, and add 'OR call_id = :id'. "
-    "Or, when the condition fails, read the item with ConsistentRead=True and see whose write it is."
+    "Store an id of this call in the item. When the condition fails, read the item with ConsistentRead=True and see "
+    "whose write it is. If every write to the item replaces that id, the condition can recognise its own write "
+    "instead: add 'OR call_id = :id'."
 )
 OWN_ADDITION: Final = (
     "Store an id of this call in the item. When the condition fails, read the item with ConsistentRead=True and see "
     "whose write it is. Do not let the condition pass for the retry, which would then add a second time."
 )
-OWN_DELETION: Final = "When the condition fails and the item is gone, take the deletion for done."
-OLD_VALUES: Final = "The retry returns what the first attempt has left. Do not decide by the old values alone."
+OWN_DELETION: Final = (
+    "When the condition fails and the item is gone, take the deletion for done. If callers must know whether the item "
+    "existed, delete it in a transaction with an idempotency token (ClientRequestToken)."
+)
+OLD_VALUES: Final = (
+    "The retry returns what the first attempt has left. Decide by a condition instead of the old values, in a "
+    "transaction with an idempotency token (ClientRequestToken)."
+)
 BY_FAULT: Final = {
     "unprocessed": "Send UnprocessedItems or UnprocessedKeys again, with a back-off, until none are left.",
     "conflict": "Catch the conflict, and repeat the call after a pause.",

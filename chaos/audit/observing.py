@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from statistics import fmean
 
 from msgspec.structs import replace
@@ -14,7 +15,9 @@ from chaos.audit.routes import STUCK_S, TAIL_S, Observation, Request, Route
 from chaos.engine.game import GameDay
 from chaos.systems.external.aftermath import RECOVERED
 from loadgen.custom.recorder import UNANSWERED
+from loadgen.journey.visitor import writes_in
 from reports.audit.result import Writes
+from reports.checkers.evidence import History
 from reports.checkers.journey import NAME as JOURNEY
 from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
@@ -52,6 +55,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
         seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)
     if checks[JOURNEY].result != "skipped":
         seen.journey = replace(checks[JOURNEY], why=redact(checks[JOURNEY].why))
+    seen.exposed_writes = writes_between(seen.injected_s, seen.healing_s, evidence.history, layout.traffic.journeys)
     return seen
 
 
@@ -72,6 +76,13 @@ def _add_times_of_faults(seen: Observation, events: Sequence[Event]) -> None:
     seen.injected_s = min(_times(events, event="fault", state="injected"), default=0.0)
     seen.healing_s = max(_times(events, event="fault", state="healing"), default=0.0)
     seen.healthy_s = max(_times(events, event="node", state="up"))
+
+
+def writes_between(start_s: float, end_s: float, history: History, journeys: Iterable[str]) -> dict[str, int]:
+    """How many writes each journey began in that time."""
+    operations = (one for one in history.operations if start_s <= (one.invoked_ns - history.start_ns) / 1e9 < end_s)
+    counts = Counter(written.terms.source for written in writes_in(operations))
+    return {journey: counts[journey] for journey in journeys}
 
 
 def processors() -> int:

@@ -31,8 +31,10 @@ RATE_MAX, LOCUST_USERS = 40, 10
 RECREATE_S = 15.0
 JOURNEY_USERS = 4
 """Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
-LOST_PERCENT, LOST_S = 30, 8.0
+LOST_PERCENT = 30
 """Not all responses are lost, or no transaction would get as far as its commit."""
+EXPOSED_WRITES = 60
+"""Responses are lost for as long as each journey needs for so many writes. With two replicas, nine of them are hit."""
 
 WRITABLE = "writable"
 
@@ -150,14 +152,21 @@ def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
         return {"rate": rate, "users": JOURNEY_USERS}, BEFORE_S + 1
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
-    before_s = BEFORE_S
-    routes = len(layout.traffic.urls) + len(layout.traffic.journeys)
-    if not routes:
-        return {}, before_s
-    load = {"rate": min(round(layout.route_rate * routes, 1), RATE_MAX)}
+    if not _routes(layout):
+        return {}, BEFORE_S
+    load = {"rate": round(_route_rate(layout) * _routes(layout), 1)}
     if layout.traffic.journeys:
         load["users"] = JOURNEY_USERS
-    return load, before_s
+    return load, BEFORE_S
+
+
+def _routes(layout: Layout) -> int:
+    """The number of URLs and journeys, which share the load equally."""
+    return len(layout.traffic.urls) + len(layout.traffic.journeys)
+
+
+def _route_rate(layout: Layout) -> float:
+    return min(layout.route_rate, RATE_MAX / _routes(layout))
 
 
 def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Document]:
@@ -258,7 +267,7 @@ def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float
     elif experiment.fault == "disk-full":
         length_s = 2 * BRIEF_S
     elif experiment.fault == "response-lost":
-        length_s = LOST_S
+        length_s = math.ceil(EXPOSED_WRITES / _route_rate(layout)) + experiment.longer_s
     else:
         length_s = BRIEF_S
     if layout.traffic.locustfile:

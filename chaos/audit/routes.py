@@ -71,6 +71,8 @@ class Observation:
     writes: Writes | None = None
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
+    exposed_writes: Mapping[str, int] = field(default_factory=dict)
+    """By journey, the writes that began during the fault, whatever their outcome."""
     busy_host: bool = False
     """Whether other processes competed for the processors during the last requests."""
     busy_while_recovering: bool = False

@@ -41,7 +41,7 @@ class Experiment(NamedTuple):
     caller: str = ""
     writes: bool = False
     longer_s: float = 0.0
-    """How much longer than usual a silent fault lasts, for a hang that begins late."""
+    """How much longer than usual the fault lasts, for a hang that begins late or for writes that it slows down."""
     volume: str = ""
     """The path of the disk that it strikes, unless that is the service's first."""
     restarts: bool = False

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.analysis import Analysis, Suspect
+from reports.phrases import counted
 
 REPLAYS_MAX = 2
 FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
+EXPOSED_WRITES_MIN = 40
+"""With two replicas, lost responses miss all of so many writes once in 650 plays."""
 
 
 class Sighting(NamedTuple):
@@ -77,3 +81,22 @@ def unchecked_writes(plays: Sequence[Analysis]) -> str:
     """Why none of the plays that have shown something else could judge the journeys' writes; empty if one could."""
     reasons = [play.unchecked_writes for play in plays if not play.trouble]
     return reasons[-1] if reasons and all(reasons) else ""
+
+
+def too_few_writes(plays: Sequence[Analysis]) -> str:
+    """Why lost responses may have hit only reads, which is enough to confirm the fault; empty if that is unlikely."""
+    if plays[0].experiment.fault != "response-lost":
+        return ""
+    found = [record.best.suspect for record in records_of(plays) if record.is_finding()]
+    # More writes would show the same duplicate, or nothing in an application that stays broken.
+    if any(suspect.kind == "duplicate" or suspect.lasting for suspect in found):
+        return ""
+    exposed: Counter[str] = Counter()
+    for play in plays:
+        if not (play.trouble or play.unchecked_writes):
+            exposed.update(play.seen.exposed_writes)
+    for journey, writes in exposed.items():
+        if writes < EXPOSED_WRITES_MIN:
+            sent = f"{journey} sent {counted(writes, 'write')} during the fault"
+            return f"{sent}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
+    return ""

@@ -4,18 +4,27 @@ from dataclasses import replace
 
 import pytest
 
+from blackstart.workload import Completion
 from chaos.audit.auditor import CUTS_MAX
 from chaos.audit.model import Service, Store
+from chaos.audit.observing import writes_between
+from chaos.audit.playbooks import playbook
 from chaos.audit.series import Experiment, series
+from chaos.audit.turns import Turns
 from loadgen.clients.base import Persistence
+from loadgen.journey.visitor import Ledger
+from loadgen.workloads.journey import Terms
 from reports.audit.render import notes
+from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
-from tests.helpers.in_process.audits import CRASH, LAYOUT, audited, seen
+from reports.rundir.clock import boot_ns
+from tests.helpers.in_process.audits import CRASH, LAYOUT, audit_of, audited, seen
 
 HASTY = Service(store=Store("postgres", False, "/pg", {}, persistence=Persistence(unsafe=("synchronous_commit=off",))))
 WRITING = replace(LAYOUT, services=LAYOUT.services | {"db": HASTY}, write_links={("client", "db")})
 POWER_OFF = Experiment("power-off", "db")
+RESPONSE_LOST = Experiment("response-lost", "db", "client")
 
 
 def showing(fate=None, result="ok"):
@@ -53,3 +62,61 @@ def test_if_none_is_the_report_names_the_setting():
 def test_responses_are_lost_only_where_a_write_goes():
     names = [experiment.name for experiment in series(WRITING) if experiment.fault == "response-lost"]
     assert names == ["response-lost:client:db"]
+
+
+def with_a_journey(route_rate, urls=1):
+    urls = tuple(f"http://localhost:8080/{number}" for number in range(urls))
+    return replace(WRITING, route_rate=route_rate, traffic=replace(WRITING.traffic, urls=urls, journeys={"orders": ""}))
+
+
+def exposing(fate=None, **writes):
+    return replace(showing(fate), exposed_writes=writes)
+
+
+@pytest.mark.parametrize(("route_rate", "urls"), [(5, 0), (2, 1), (5, 39)])
+def test_responses_are_lost_for_as_many_writes_at_any_rate(route_rate, urls):
+    document = playbook(RESPONSE_LOST, with_a_journey(route_rate, urls), 10, 60)
+    (action,) = document["method"]
+    assert action["for"] * document["load"]["rate"] / (urls + 1) == 60
+
+
+def test_one_play_with_enough_writes_passes():
+    assert audited(RESPONSE_LOST, exposing(orders=40)).verdict == "passed"
+
+
+def test_an_application_that_the_fault_slows_down_gets_a_longer_one():
+    def one_write_a_second(experiment, *_):
+        (action,) = playbook(experiment, with_a_journey(5), 10, 60)["method"]
+        return exposing(orders=action["for"])
+
+    result = audit_of(RESPONSE_LOST, one_write_a_second)
+    assert (result.verdict, result.experiments[0].plays) == ("passed", 2)
+
+
+def test_a_journey_with_too_few_writes_keeps_the_audit_from_passing():
+    result = audited(RESPONSE_LOST, exposing(orders=60, refunds=0), exposing(orders=60, refunds=0))
+    (gap,) = result.untested
+    assert (result.verdict, gap.id) == ("invalid", "untested:response-lost:client:db")
+    assert "refunds sent 0 writes during the fault" in gap.why
+
+
+def test_too_few_writes_are_a_gap_if_the_budget_allows_no_second_play():
+    assert audited(RESPONSE_LOST, exposing(orders=39), turns=Turns(deadline=0)).verdict == "invalid"
+
+
+def test_a_duplicate_needs_no_more_writes():
+    result = audited(RESPONSE_LOST, exposing("duplicated", orders=3))
+    assert (result.verdict, result.untested) == ("failed", [])
+
+
+def test_only_writes_that_begin_during_the_fault_count_as_exposed(tmp_path):
+    ledger, start_ns = Ledger(tmp_path / "journeys.log"), boot_ns()
+    for outcome in ("ok", "ok", "unknown", "ok"):
+        value = ledger.new_value()
+        number = ledger.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
+        ledger.end_write(number, Completion(outcome, {}))
+        ledger.looked("read", value, boot_ns(), Completion("ok", 1))
+    ledger.close()
+    history = History.read(tmp_path, start_ns)
+    _, second_s, _, fourth_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
+    assert writes_between(second_s, fourth_s, history, ["orders", "refunds"]) == {"orders": 2, "refunds": 0}

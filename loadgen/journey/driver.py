@@ -14,6 +14,7 @@ from collections.abc import Callable
 from contextlib import closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
+from random import Random
 
 import msgspec
 
@@ -39,6 +40,9 @@ SECRETS_VARIABLE = "BLACKSTART_JOURNEY_SECRETS"
 PROVED, PROGRESS, WRITES = "proof.jsonl", "progress.jsonl", "final-reads.json"
 """Files beside the orders. The first two go to the controller, and the last comes from it."""
 SIGNED_IN_AHEAD = 2
+REREAD_SHARE = 0.25
+"""Of the writes, so many are read twice. If writes and reads alternated, a round-robin balancer would send all writes
+to one of two replicas, and a fault of the other would hit only reads."""
 
 
 class Secrets(msgspec.Struct):
@@ -88,6 +92,7 @@ class JourneyDriver:
         self._path = path
         self._secrets = secrets
         self._site = Site(partial(read_orders, path))
+        self._random = Random(self.orders.seed)
         self._idle: list[JourneyClient] = []
         """The last one used goes first, so that no more of them log in than are busy at once."""
         self._logins = {source: SharedLogin() for source in self.orders.journeys}
@@ -156,6 +161,8 @@ class JourneyDriver:
         with suppress(Failed):
             written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
             if not self.stopping.is_set():
+                read_back.read(visitor, written)
+            if not self.stopping.is_set() and self._random.random() < REREAD_SHARE:
                 read_back.read(visitor, written)
         self._idle.append(client)
 

@@ -53,6 +53,15 @@ class Day:
     def read(self, written):
         self._read_back.read(self._visitor, written)
 
+    def load_until(self, condition):
+        load = threading.Thread(target=self.driver.load)
+        load.start()
+        try:
+            wait_until(condition)
+        finally:
+            self.driver.stopping.set()
+            load.join()
+
     def history(self):
         return History.read(self.folder / "history")
 
@@ -71,11 +80,7 @@ def begin(tmp_path, shop):
 def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(begin, shop):
     day = begin()
     shop.store("somebody else's order")
-    load = threading.Thread(target=day.driver.load)
-    load.start()
-    wait_until(lambda: len(shop.orders) > 20)
-    day.driver.stopping.set()
-    load.join()
+    day.load_until(lambda: len(shop.orders) > 20)
     assert day.check() == ("ok", {})
     assert day.result.why.endswith("are there exactly once")
     assert list(shop.orders.values()) == ["somebody else's order"]
@@ -83,6 +88,16 @@ def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(beg
     assert routes == {"POST /api/orders", "GET /api/orders/{id}"}
     stored = b"".join(path.read_bytes() for path in day.folder.rglob("*") if path.is_file())
     assert not any(secret.encode() in stored for secret in ("s3cret", *shop.sessions))
+
+
+def test_a_round_robin_balancer_would_send_writes_to_each_replica(begin, shop):
+    day = begin()
+    day.driver.orders = msgspec.structs.replace(day.driver.orders, users=1)  # as if the application answered at once
+    day.load_until(lambda: len(shop.orders) > 70)
+    routes = [operation.key for operation in load_operations(day.history().operations)][:130]
+    for replicas in (2, 3, 4):
+        writes = [routes[replica::replicas].count("POST /api/orders") for replica in range(replicas)]
+        assert min(writes) >= sum(writes) / replicas / 2
 
 
 def test_a_loss_is_found_although_its_id_is_given_out_again_and_the_new_owner_is_not_deleted(begin, shop):

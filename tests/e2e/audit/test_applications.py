@@ -79,9 +79,12 @@ def test_a_volume_loses_power_however_it_is_mounted(project, volumes, database, 
 def test_the_anonymous_volume_of_a_replica_loses_power_and_fills_up(project):
     web = notes("/data", DATABASE="/data/notes.db") | {"scale": 2}
     _, _, result = audit(project, "--only=power-off:web,disk-full:web", web=web)
-    events = [path.read_text() for path in project.folder.rglob("events.jsonl")]
+    # On a busy host an experiment is played again, and the result names the play that counts.
+    runs = {outcome["name"]: outcome["run"] for outcome in result["experiments"]}
     for fault in ("power-off", "disk-full"):
-        (lines,) = [text for text in events if f'"fault_kind":"{fault}"' in text]
+        (run,) = project.folder.rglob(runs[f"{fault}:web"])
+        lines = (run / "events.jsonl").read_text()
+        assert f'"fault_kind":"{fault}"' in lines
         assert '"state":"confirmed"' in lines
     assert "cannot lose power" not in str(result)
 

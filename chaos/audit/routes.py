@@ -221,7 +221,7 @@ class Route:
         """Whether, on a busy host, its last requests ran into the time limit although the service works: others
         succeeded, or it has answered since, having worked off what the load had queued."""
         errors = errors_of(self.tail)
-        if not (self._seen.busy_host and errors and all(map(_is_timeout, errors))):
+        if not (self._seen.busy_host and self.is_failing() and all(map(_is_timeout, errors))):
             return False
         return len(errors) < len(self.tail) or self._seen.answers_without_load
 

@@ -119,6 +119,23 @@ def test_a_busy_host_excuses_slowness_but_no_errors():
     assert outcome(audited(CRASH, failing)) == ("failed", ["recovery:db"], set())
 
 
+def with_timeouts_at_the_end(timeouts, *, busy_host):
+    evidence = seen(busy_host=busy_host)
+    evidence.requests["GET /"] += [Request(71, 0.01, None)] * 12 + [Request(71, *HANG)] * timeouts
+    return evidence
+
+
+@pytest.mark.parametrize("busy_host", [False, True])
+def test_one_timeout_among_prompt_answers_is_no_slowness(busy_host):
+    evidence = with_timeouts_at_the_end(1, busy_host=busy_host)
+    assert outcome(audited(CRASH, evidence)) == ("passed", [], {"rare-errors"})
+
+
+def test_more_timeouts_pass_on_no_host():
+    assert audited(CRASH, with_timeouts_at_the_end(2, busy_host=False)).verdict == "failed"
+    assert audited(CRASH, *[with_timeouts_at_the_end(2, busy_host=True)] * 3).verdict == "invalid"
+
+
 def test_a_copy_that_broke_between_two_experiments_is_not_replaced_in_silence():
     broken = seen(trouble="there was no steady state to begin with")
     assert audited(PAUSE, broken, broken, seen()).verdict == "invalid"

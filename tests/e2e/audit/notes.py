@@ -64,8 +64,15 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body.encode())
 
 
+def await_redis():
+    """A worker may start before Redis listens, and must not give up before the fault."""
+    while not succeeds(lambda: redis("PING")):
+        time.sleep(0.2)
+
+
 def consume():
     """After an error it asks once more, as a worker does that greets its peers, and then it is done."""
+    await_redis()
     try:
         while True:
             redis("BLPOP", "jobs", "1")
@@ -82,8 +89,7 @@ def consume():
 
 def poll():
     """It ends at the first error after a success."""
-    while not succeeds(lambda: redis("PING")):
-        time.sleep(0.2)
+    await_redis()
     while succeeds(lambda: redis("GET", "job")):
         time.sleep(0.2)
 

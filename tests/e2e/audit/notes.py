@@ -15,9 +15,13 @@ from urllib.parse import parse_qs, urlsplit
 def redis(*words):
     """One command, on a connection of its own and without a timeout."""
     with socket.create_connection(("redis", 6379)) as connection:
-        connection.sendall(" ".join(words).encode() + b"\r\n")
-        if not connection.recv(1000):
-            raise ConnectionResetError("redis has closed the connection")
+        ask(connection, *words)
+
+
+def ask(connection, *words):
+    connection.sendall(" ".join(words).encode() + b"\r\n")
+    if not connection.recv(1000):
+        raise ConnectionResetError("redis has closed the connection")
 
 
 def file_of(text):
@@ -88,10 +92,11 @@ def consume():
 
 
 def poll():
-    """It ends at the first error after a success."""
+    """It ends when its connection breaks. A new one for each call could wait out a restart, and meet no error."""
     await_redis()
-    while succeeds(lambda: redis("GET", "job")):
-        time.sleep(0.2)
+    with socket.create_connection(("redis", 6379)) as connection:
+        while succeeds(lambda: ask(connection, "GET", "job")):
+            time.sleep(0.2)
 
 
 def subscribe():

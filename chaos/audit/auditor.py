@@ -27,7 +27,7 @@ CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
 """For data of which it is not known how it is synced."""
-BACKOFF_S = 60.0
+LONGER_FAULT_S = 60.0
 """How much longer responses are lost if the application has taken few writes, as when it pauses before each retry."""
 TIMED = ("overload", "late")
 """The kinds of finding that a neighbour can cause even if it leaves some processor time."""
@@ -79,7 +79,7 @@ class Auditor:
                 plays += self._cut_again(experiment)
             if self._turns.has_time() and (why := too_few_writes(plays)):
                 self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
-                plays += self._play(experiment._replace(longer_s=BACKOFF_S), self._first_wait_s(experiment))
+                plays += self._play(experiment._replace(longer_s=LONGER_FAULT_S), self._first_wait_s(experiment))
             while self._turns.has_time() and (unsettled := self._unsettled(plays)):
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")

@@ -34,7 +34,7 @@ JOURNEY_USERS = 4
 LOST_PERCENT = 30
 """Not all responses are lost, or no transaction would get as far as its commit."""
 EXPOSED_WRITES = 60
-"""Responses are lost for as long as each journey needs for so many writes. With two replicas, nine of them are hit."""
+"""Responses are lost for as long as each journey needs for so many writes. With two replicas, about nine are hit."""
 
 WRITABLE = "writable"
 
@@ -152,21 +152,21 @@ def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
         return {"rate": rate, "users": JOURNEY_USERS}, BEFORE_S + 1
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
-    if not _routes(layout):
+    if not _route_count(layout):
         return {}, BEFORE_S
-    load = {"rate": round(_route_rate(layout) * _routes(layout), 1)}
+    load = {"rate": round(_route_rate(layout) * _route_count(layout), 1)}
     if layout.traffic.journeys:
         load["users"] = JOURNEY_USERS
     return load, BEFORE_S
 
 
-def _routes(layout: Layout) -> int:
+def _route_count(layout: Layout) -> int:
     """The number of URLs and journeys, which share the load equally."""
     return len(layout.traffic.urls) + len(layout.traffic.journeys)
 
 
 def _route_rate(layout: Layout) -> float:
-    return min(layout.route_rate, RATE_MAX / _routes(layout))
+    return min(layout.route_rate, RATE_MAX / _route_count(layout))
 
 
 def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Document]:

@@ -14,7 +14,7 @@ REPLAYS_MAX = 2
 FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 EXPOSED_WRITES_MIN = 40
-"""With two replicas, lost responses miss all of so many writes once in 650 plays."""
+"""With two replicas, each write is hit with a probability of 0.15, so all are missed with one of 0.85 ** 40: 0.15 %."""
 
 
 class Sighting(NamedTuple):

@@ -11,7 +11,7 @@ __all__ = ["images", "project"]
 
 @pytest.fixture(scope="session")
 def monitoring_images():
-    yield from monitoring_stand_ins()
+    return monitoring_stand_ins()
 
 
 @pytest.fixture

@@ -9,12 +9,12 @@ from tests.helpers.blackstart import Blackstart
 
 @pytest.fixture(scope="session")
 def images():
-    yield from stand_ins()
+    return stand_ins()
 
 
 @pytest.fixture
 def rabbitmq_image():
-    yield from rabbitmq_stand_in()
+    return rabbitmq_stand_in()
 
 
 @pytest.fixture

@@ -3,12 +3,10 @@
 Without a registry, ``python -m tests.e2e.audit.images`` makes them and prints the ``.env`` for the example shop.
 """
 
-import io
 import sysconfig
 from pathlib import Path
 
-from chaos.machines.docker import engine
-from tests.e2e.systems.images import files_in, image_of, postgresql_files
+from tests.e2e.systems.images import files_in, image_from, image_of, postgresql_files
 
 HERE = Path(__file__).parent
 PACKAGES = (
@@ -55,66 +53,42 @@ def _files():
     return files | postgresql_files() | {f"/{path.name}": path for path in HERE.glob("*.sh")}
 
 
-def build(base):
-    """Build the images on the base, and return their names as variables."""
-    names = {}
-    with engine.connect() as api:
-        for kind, text in DOCKERFILES.items():
-            name = names[f"{kind.upper()}_IMAGE"] = f"stand-in/{kind}:{base.partition(':')[2]}"
-            text = f"FROM {base}\n{text.format(postgresql=max(Path('/usr/lib/postgresql').iterdir()))}"
-            _build(api, name, text)
-    return names
+def stand_ins():
+    """The names of the images, as variables."""
+    base = image_of(PROGRAMS, _files())
+    postgresql = max(Path("/usr/lib/postgresql").iterdir())
+    return {
+        f"{kind.upper()}_IMAGE": image_from(f"FROM {base}\n{text.format(postgresql=postgresql)}", kind)
+        for kind, text in DOCKERFILES.items()
+    }
 
 
 def rabbitmq_stand_in():
-    """For a fixture. The audit needs rabbitmqctl."""
+    """The audit needs rabbitmqctl."""
     files = files_in("/bin/sh", "/usr/lib/erlang", "/usr/lib/rabbitmq/lib")
-    programs = ["erl", "escript", "basename", "dirname", "readlink", "df", "getconf"]
+    base = image_of(["erl", "escript", "basename", "dirname", "readlink", "df", "getconf"], files)
     scripts = next(Path("/usr/lib/rabbitmq/lib").glob("*/sbin"))
-    for base in image_of(programs, files):
-        name = f"stand-in/rabbitmq:{base.partition(':')[2]}"
-        text = f"""FROM {base}
-            ENV HOME=/data PATH=$PATH:{scripts} RABBITMQ_MNESIA_BASE=/data/mnesia RABBITMQ_LOGS=-
-            ENV RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+S 1 -rabbit loopback_users []"
-            CMD ["rabbitmq-server"]"""
-        with engine.connect() as api:
-            _build(api, name, text)
-            yield name
-            api.remove_image(name)
+    text = f"""FROM {base}
+        ENV HOME=/data PATH=$PATH:{scripts} RABBITMQ_MNESIA_BASE=/data/mnesia RABBITMQ_LOGS=-
+        ENV RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+S 1 -rabbit loopback_users []"
+        CMD ["rabbitmq-server"]"""
+    return image_from(text, "rabbitmq")
 
 
 def monitoring_stand_ins():
-    """For a fixture: Debian's Prometheus and Alertmanager, which read their settings where the usual images do."""
+    """Debian's Prometheus and Alertmanager, which read their settings where the usual images do."""
     commands = {
         "prometheus": '["prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/data"]',
         "alertmanager": """["prometheus-alertmanager", "--config.file=/etc/alertmanager/alertmanager.yml", \\
             "--storage.path=/data", "--cluster.listen-address="]""",
     }
-    for base in image_of(["prometheus", "prometheus-alertmanager"], files_in("/usr/share/prometheus/alertmanager")):
-        names = {kind: f"stand-in/{kind}:{base.partition(':')[2]}" for kind in commands}
-        with engine.connect() as api:
-            for kind, name in names.items():
-                _build(api, name, f"FROM {base}\nVOLUME /data\nCMD {commands[kind]}")
-            yield {f"{kind.upper()}_IMAGE": name for kind, name in names.items()}
-            for name in names.values():
-                api.remove_image(name)
-
-
-def _build(api, name, text):
-    lines = list(api.build(fileobj=io.BytesIO(text.encode()), tag=name, rm=True, decode=True))
-    assert not any("error" in line for line in lines), lines
-
-
-def stand_ins():
-    """For a fixture."""
-    for base in image_of(PROGRAMS, _files()):
-        names = build(base)
-        yield names
-        with engine.connect() as api:
-            for name in names.values():
-                api.remove_image(name)
+    base = image_of(["prometheus", "prometheus-alertmanager"], files_in("/usr/share/prometheus/alertmanager"))
+    return {
+        f"{kind.upper()}_IMAGE": image_from(f"FROM {base}\nVOLUME /data\nCMD {command}", kind)
+        for kind, command in commands.items()
+    }
 
 
 if __name__ == "__main__":
-    for variable, image in next(stand_ins()).items():
+    for variable, image in stand_ins().items():
         print(f"{variable}={image}")

@@ -3,6 +3,7 @@
 The versions of Compose send mounts to Docker in different ways. These tests use the one that an audit would.
 """
 
+import secrets
 from pathlib import Path
 
 import docker.errors
@@ -24,7 +25,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, pytest.mar
 
 @pytest.fixture(scope="module")
 def image():
-    yield from image_of(["sleep"], {})
+    return image_of(["sleep"], {})
 
 
 @pytest.fixture
@@ -76,7 +77,7 @@ def test_a_copy_is_refused_if_compose_lets_docker_create_the_mark(sleeper, monke
 
 
 def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sleeper, image):
-    abandoned = f"bs{image[-6:]}"
+    abandoned = f"bs{secrets.token_hex(3)}"
     (removal.home() / abandoned).mkdir(parents=True)
     with engine.connect() as api:
         how = api.create_host_config(binds=[f"{boot_mark(abandoned)}:/dev/.blackstart:ro"], network_mode="none")

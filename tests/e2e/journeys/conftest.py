@@ -43,7 +43,7 @@ def image():
     for path in files_in(packages).values():
         if path.suffix not in (".po", ".mo") or "/en/" in str(path):
             files[f"/packages/{path.relative_to(packages)}"] = path
-    yield from image_of(PROGRAMS, files | postgresql_files())
+    return image_of(PROGRAMS, files | postgresql_files())
 
 
 @pytest.fixture

@@ -23,9 +23,9 @@ PROGRAMS = ("etcd", "redis-server", "redis-cli", "date")
 
 
 @pytest.fixture(scope="session")
-def image() -> Iterator[str]:
+def image() -> str:
     faketime = Path("/usr/lib").glob("*/faketime/libfaketime*.so.1")
-    yield from image_of(PROGRAMS, {f"/usr/lib/{path.name}": path for path in faketime})
+    return image_of(PROGRAMS, {f"/usr/lib/{path.name}": path for path in faketime})
 
 
 @dataclass

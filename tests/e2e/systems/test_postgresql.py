@@ -22,7 +22,7 @@ FOLDER = Path(__file__).with_name("postgresql")
 @pytest.fixture(scope="module")
 def image():
     files = postgresql_files()
-    yield from image_of(["chown", "setpriv", "sleep", "locale"], files | {"/start.sh": FOLDER / "start.sh"})
+    return image_of(["chown", "setpriv", "sleep", "locale"], files | {"/start.sh": FOLDER / "start.sh"})
 
 
 @pytest.fixture

@@ -23,7 +23,7 @@ FOLDER = Path(__file__).with_name("rabbitmq")
 def image():
     files = files_in("/bin/sh", "/usr/lib/erlang", "/usr/lib/rabbitmq/lib")
     programs = ["erl", "basename", "dirname", "readlink", "df", "getconf", "sync"]
-    yield from image_of(programs, files | {"/etc/rabbitmq/rabbitmq.conf": FOLDER / "rabbitmq.conf"})
+    return image_of(programs, files | {"/etc/rabbitmq/rabbitmq.conf": FOLDER / "rabbitmq.conf"})
 
 
 @pytest.fixture

@@ -34,7 +34,7 @@ from chaos.machines.linux import Victim
 from chaos.machines.registry import machine_types
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from cluster.sim.simulation import Simulation
-from tests.helpers.platform.machines import simulate
+from tests.helpers.platform.simulator import simulate
 
 SIMULATED_KINDS = (
     "bandwidth", "clock-drift", "clock-skew", "connection-refused", "connection-reset", "cpu-pressure", "crash",

@@ -7,10 +7,8 @@ from blackstart.capabilities import Disk, Kill, Network, Power
 from blackstart.change import Lease
 from blackstart.fault import Spec
 from blackstart.machine import Machine, MachineNode
-from blackstart.nodes import NodeRef
 from chaos.faults.registry import faults
 from chaos.nemesis.nemesis import Nemesis
-from cluster.gameday.machines.simulated import SimulatedMachine
 
 PORTABLE = [
     name
@@ -47,20 +45,12 @@ def paper_node(name, **fields):
     return SimpleNamespace(name=name, **defaults | fields)
 
 
-def simulated(sim):
-    return SimulatedMachine(sim, [NodeRef(name, "storage", name, "") for name in sim.nodes], {})
-
-
 def inject(machine, kind, spec, lease_s=60.0, fault_id="f0"):
     nemesis = Nemesis(machine, lease_s)
     nemesis.preflight(kind, spec)
     fault = nemesis.prepare(kind, fault_id, spec)
     fault.inject()
     return fault
-
-
-def simulate(sim, kind, spec):
-    return inject(simulated(sim), kind, spec)
 
 
 def keeps_the_contract(machine, kind, node, peer):

@@ -18,7 +18,7 @@ from chaos.planning.guard import BeyondBudget
 from cluster.gameday.faults.drain import Draining, in_progress
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform import smallest_system
-from tests.helpers.platform.machines import simulated
+from tests.helpers.platform.simulator import simulated
 from tests.helpers.platform.smallest_system import PLAYBOOK, Switch, Switches, game_day
 
 

@@ -22,7 +22,7 @@ from chaos.machines.agent.targetops.queue import ShapedLink
 from chaos.machines.linux import Victim, carry_out
 from cluster.sim.network import SimEndpoint
 from cluster.sim.simulation import Simulation
-from tests.helpers.platform.machines import simulate
+from tests.helpers.platform.simulator import simulate
 
 ME = [os.getpid(), start_time(os.getpid())]
 

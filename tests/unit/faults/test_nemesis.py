@@ -22,7 +22,8 @@ from cluster.gameday.machines.cluster import ClusterMachine
 from cluster.gameday.machines.database import Database
 from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.sim.simulation import Simulation
-from tests.helpers.platform.machines import PaperMachine, inject, keeps_the_contract, simulated
+from tests.helpers.platform.machines import PaperMachine, inject, keeps_the_contract
+from tests.helpers.platform.simulator import simulated
 
 SPEC = Spec("a restart", ("a",), {})
 SIMULATED = [

@@ -8,7 +8,7 @@ from blackstart.fault import Spec
 from cluster.sim import connections
 from cluster.sim.simulation import Simulation
 from cluster.world import DiskFailed
-from tests.helpers.platform.machines import simulate
+from tests.helpers.platform.simulator import simulate
 
 
 @pytest.fixture

@@ -10,6 +10,8 @@ from hypothesis import HealthCheck, settings
 
 from tests.helpers.platform.without_database import Installation, install
 
+pytest_plugins = ["tests.helpers.plugins.busy_host", "tests.helpers.plugins.cpu_time"]
+
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # Begun in the background of a script, this process and its children would be deaf to Ctrl-C, which tests send.
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -12,6 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from blackstart._shared.locks import locked
 from chaos.machines.docker.images.native import cache
 from tests.kubernetes import image
 
@@ -34,7 +35,10 @@ class Kubernetes:
         if not self.folder.exists():
             with socket.create_server(("127.0.0.1", 0)) as free:
                 own = {"K8S_PORT": str(free.getsockname()[1]), "K8S_NAME": f"k8s{secrets.token_hex(2)}"}
-            run(HERE / "up.sh", self.folder, env={"K8S_TOOLS": str(cache() / "kubernetes"), **os.environ, **own})
+            tools = cache() / "kubernetes"
+            cache().mkdir(parents=True, exist_ok=True)
+            with locked(tools.with_suffix(".lock"), create=True):  # the first start downloads them
+                run(HERE / "up.sh", self.folder, env={"K8S_TOOLS": str(tools), **os.environ, **own})
         self.image, archive = image.build(self.folder)
         for node in NODES:
             if self.image not in self.on(node, "ctr", "-n", "k8s.io", "images", "list", "-q"):

@@ -9,6 +9,7 @@ from tests.helpers.programs import needs
 
 pytestmark = [
     pytest.mark.slow,
+    pytest.mark.alone,
     pytest.mark.docker,
     pytest.mark.root,
     pytest.mark.timeout(1800),

@@ -78,6 +78,7 @@ def test_a_worker_that_needs_its_store_to_start_stays_down_after_a_restart_of_ev
     assert (code, found) == (1, ["down:worker:after:all"]), project.blackstart.said()
 
 
+@pytest.mark.alone
 def test_a_server_that_never_works_off_its_backlog_is_overloaded(project):
     """Its work for a request grows with its queue, up to exactly the time between two requests."""
     (project.folder / "app.py").write_text("""import http.server, threading, time

@@ -16,6 +16,7 @@ CASES = [(name, model) for name, workload in BUILT_IN.items() if name != JOURNEY
 SERIAL = ("serializable", "strict-serializable", "linearizable")
 
 
+@pytest.mark.deterministic
 @pytest.mark.parametrize(("workload", "name"), CASES)
 @pytest.mark.parametrize(
     ("seeds", "size"),

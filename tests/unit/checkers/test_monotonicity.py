@@ -22,7 +22,7 @@ MODELS = {
 }
 """Each implies the next."""
 
-pytestmark = [pytest.mark.long, pytest.mark.parametrize("workload", WORKLOADS)]
+pytestmark = [pytest.mark.long, pytest.mark.deterministic, pytest.mark.parametrize("workload", WORKLOADS)]
 
 
 @pytest.fixture

@@ -25,6 +25,7 @@ CHECKS = {
 }
 
 
+@pytest.mark.deterministic
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize(
     "seeds",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.helpers.blackstart import Blackstart
+from tests.helpers.blackstart import REAL_RUNTIMES, Blackstart
 
 
 def engine_answers() -> bool:
@@ -21,9 +21,7 @@ def engine_answers() -> bool:
     return True
 
 
-@pytest.fixture(
-    params=[pytest.param("local", marks=pytest.mark.root), pytest.param("docker", marks=pytest.mark.docker)]
-)
+@pytest.fixture(params=[pytest.param(runtime, marks=need) for runtime, need in REAL_RUNTIMES.items()])
 def blackstart(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Blackstart]:
     if request.param == "local" and os.geteuid() != 0:
         pytest.skip("the local runtime wants root")

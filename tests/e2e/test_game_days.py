@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from chaos.nemesis.leftovers import OwnerMarks, collect
-from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.blackstart import Blackstart, once_on, wait_until
 from tests.helpers.places import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(420)]
@@ -28,6 +28,7 @@ CHECKED = (
 )
 
 
+@once_on("local")
 def test_a_short_game_day_passes_and_its_run_directory_is_whole(blackstart: Blackstart) -> None:
     process = blackstart.run(SHORT)
     out, _ = process.communicate(timeout=400)

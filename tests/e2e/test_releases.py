@@ -20,7 +20,7 @@ from botocore.config import Config
 
 from cluster.core.formats import NEWEST
 from cluster.sim.releases.pins import RELEASES
-from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.blackstart import Blackstart, once_on, wait_until
 from tests.helpers.places import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -28,19 +28,24 @@ FIRST, *_, LATEST = RELEASES
 
 
 def round_trips() -> Iterator[Any]:
-    """The runtime decides only how code gets to a node, so containers need just the oldest and the newest release."""
+    """Every release once: the oldest and the latest node by node, the others by zone, which takes half the time.
+
+    The runtime decides only how code gets to a node. Containers get it in the upgrade by hand.
+    """
     for release in RELEASES:
-        name = f"{release}-latest" if release == LATEST else release
-        yield pytest.param("local", release, id=f"local-{name}", marks=pytest.mark.root)
         if release in (FIRST, LATEST):
-            yield pytest.param("docker", release, id=f"docker-{name}", marks=pytest.mark.docker)
+            yield pytest.param("local", release, "node", marks=pytest.mark.root)
+            yield pytest.param("docker", release, "node", marks=[pytest.mark.docker, pytest.mark.repeat])
+        else:
+            yield pytest.param("local", release, "zone", marks=pytest.mark.root)
+            yield pytest.param("local", release, "node", marks=[pytest.mark.root, pytest.mark.repeat])
 
 
-@pytest.mark.parametrize(("blackstart", "release"), list(round_trips()), indirect=["blackstart"])
-def test_there_and_back_again(blackstart: Blackstart, release: str) -> None:
+@pytest.mark.parametrize(("blackstart", "release", "batch"), list(round_trips()), indirect=["blackstart"])
+def test_there_and_back_again(blackstart: Blackstart, release: str, batch: str) -> None:
     # Leaders of the first release step down without waiting for the writes under way.
     errors = 20 if release == FIRST else 0
-    values = ("--set", f"RELEASE={release}", "--set", f"ERRORS={errors}")
+    values = ("--set", f"RELEASE={release}", "--set", f"ERRORS={errors}", "--set", f"BATCH={batch}")
     process = blackstart.run("tests/e2e/there-and-back.yaml", *values)
     verdict = json.loads(process.communicate(timeout=850)[0])
     assert verdict["verdict"] == "passed", (verdict["why"], blackstart.said()[-3000:])
@@ -123,6 +128,7 @@ def test_a_data_directory_of_serve_opens_in_this_release_and_in_its_own_again(tm
         serve_and_kill(code, f"orders-{turn}")
 
 
+@once_on("docker")
 def test_a_cluster_of_the_first_release_is_upgraded_by_hand(blackstart: Blackstart) -> None:
     made = made_by(blackstart, FIRST)
     named = ("--cluster", made["cluster"], "--json")

@@ -12,10 +12,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.helpers.places import ROOT
 from tests.helpers.platform.without_database import Installation
 
 CHECKOUT = Installation(sys.executable, ROOT)
+REAL_RUNTIMES = {"local": pytest.mark.root, "docker": pytest.mark.docker}
+"""Each with the marker of what it needs."""
 
 
 @dataclass
@@ -66,6 +70,15 @@ class Blackstart:
         """Clusters that this test's state directory remembers."""
         path = self.home / "state" / "blackstart" / "clusters"
         return sorted(p.name for p in path.iterdir()) if path.is_dir() else []
+
+
+def once_on(runtime: str) -> pytest.MarkDecorator:
+    """Give a test's fixture ``blackstart`` this real runtime. ``make test-repeats`` plays it on the other one."""
+    cases = []
+    for name, need in REAL_RUNTIMES.items():
+        marks = [need] if name == runtime else [need, pytest.mark.repeat]
+        cases.append(pytest.param(name, marks=marks))
+    return pytest.mark.parametrize("blackstart", cases, indirect=True)
 
 
 def wait_until(

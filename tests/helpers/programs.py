@@ -26,5 +26,7 @@ def slow_except(cases: Iterable[Any], *quick: Any) -> list[Any]:
     ]
 
 
-three_times = pytest.mark.parametrize("turn", [1, 2, 3])
-"""For game days on such programs: one verdict could be luck."""
+def repeated(times: int) -> pytest.MarkDecorator:
+    """For game days on such programs, where one verdict could be luck. ``make test-repeats`` plays the later turns."""
+    later = [pytest.param(turn, marks=pytest.mark.repeat) for turn in range(2, times + 1)]
+    return pytest.mark.parametrize("turn", [1, *later])

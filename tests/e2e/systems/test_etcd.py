@@ -10,7 +10,7 @@ import pytest
 
 from tests.helpers.places import DOCS
 from tests.helpers.platform.clients import keeps_the_contract
-from tests.helpers.programs import needs, three_times
+from tests.helpers.programs import needs, repeated
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("etcd"), needs("docker-compose")]
 FILES = dict(re.findall(r"```\w+\n# (\S+\.\w+)\n(.*?)```", (DOCS / "your-system.md").read_text(), re.DOTALL))
@@ -36,7 +36,7 @@ def start(project: Any, files: dict[str, str]) -> None:
     project.compose("up", "-d")
 
 
-@three_times
+@repeated(3)
 def test_etcd_stays_linearizable_through_a_partition_a_blackout_and_bit_rot(project: Any, turn: int) -> None:
     start(project, FILES)
     code, verdict = project.call("run", "bad-day.yaml")

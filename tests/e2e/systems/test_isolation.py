@@ -16,11 +16,10 @@ import pytest
 from blackstart.errors import InputError
 from loadgen.isolation.database import database_at
 from tests.helpers.blackstart import Blackstart, wait_until
-from tests.helpers.programs import needs
+from tests.helpers.programs import needs, repeated
 from tests.helpers.servers.ports import reserved_port
 
 pytestmark = [pytest.mark.slow, needs("pg_createcluster"), needs("mariadbd")]
-five_times = pytest.mark.parametrize("turn", range(5))
 
 PASSWORD = "s3cret@/ä"
 G0_AND_G1 = {"G0", "G1a", "G1b", "G1c"}
@@ -90,7 +89,7 @@ def examine(command, url):
     return seen, {level["level"]: level["not_refuted"] for level in answer["levels"]}
 
 
-@five_times
+@repeated(5)
 def test_postgresql_has_the_anomalies_that_its_manual_allows(command, postgresql, turn):
     seen, models = examine(command, postgresql)
     assert set(seen["read committed"]) >= {"lost-update", "G-single", "G2-item", "PMP", "G2"}
@@ -105,7 +104,7 @@ def test_postgresql_has_the_anomalies_that_its_manual_allows(command, postgresql
     assert models["repeatable read"] == ["strong-snapshot-isolation"]
 
 
-@five_times
+@repeated(5)
 def test_repeatable_read_of_mariadb_is_not_snapshot_isolation(command, mariadb, turn):
     seen, models = examine(command, mariadb)
     assert {"lost-update", "G-single"} & set(seen["repeatable read"])

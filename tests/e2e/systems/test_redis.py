@@ -10,7 +10,7 @@ import yaml
 
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.platform.clients import keeps_the_contract
-from tests.helpers.programs import needs, three_times
+from tests.helpers.programs import needs, repeated
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("redis-server"), needs("docker-compose")]
 
@@ -19,7 +19,7 @@ def results(verdict: dict[str, Any]) -> dict[str, str]:
     return {it["name"]: it["result"] for it in verdict["checks"] + verdict["expect"]}
 
 
-@three_times
+@repeated(3)
 def test_default_persistence_loses_acknowledged_writes(project: Any, turn: int) -> None:
     start(project)
     bystander = project.inspect("bystander")["State"]
@@ -49,7 +49,7 @@ def test_a_sync_every_second_keeps_a_window_and_is_linearizable_otherwise(projec
     assert project.checks("power-cut.yaml", 0, KEYS=keys)["consistency"]["result"] == "ok"
 
 
-@three_times
+@repeated(3)
 def test_nothing_is_lost_where_every_write_is_synced(project: Any, turn: int) -> None:
     start(project, PERSISTENCE=DURABLE)
     code, verdict = project.call("run", "power-cut.yaml", "--set=PROFILE=list-append")
@@ -57,7 +57,7 @@ def test_nothing_is_lost_where_every_write_is_synced(project: Any, turn: int) ->
     assert {results(verdict)[name] for name in ("durability", "linearizability", "transactions")} == {"ok"}
 
 
-@three_times
+@repeated(3)
 def test_a_jump_of_the_clock_ends_a_lock_early(project: Any, turn: int) -> None:
     assert any(Path("/usr/lib").glob("*/faketime")), "apt-get install libfaketime"
     # The C library second: its malloc then replaces Redis's jemalloc, which deadlocks with libfaketime at the start.

@@ -32,7 +32,7 @@ from chaos.machines.ssh.machine import CUT_RULES, SshMachine
 from chaos.machines.ssh.session import SshHost
 from chaos.systems.external.resolve import find
 from tests.helpers.platform import clients, machines
-from tests.helpers.programs import slow_except, three_times
+from tests.helpers.programs import repeated, slow_except
 from tests.helpers.servers.shop import API, PASSWORD, Shop
 
 pytestmark = [pytest.mark.root, pytest.mark.long]
@@ -320,7 +320,7 @@ def test_the_stop_ends_a_game_day(lab, tmp_path):
 
 
 @pytest.mark.slow
-@three_times
+@repeated(3)
 def test_the_game_day_passes(lab, tmp_path, turn):
     before = [lab.condition(name) for name in lab.nodes]
     argv = [

@@ -1,12 +1,10 @@
 """Projects as people write them: where the load must go, where the data lies, and what the audit must not cause."""
 
-import shutil
 import signal
-from pathlib import Path
 
 import pytest
-import yaml
 
+from tests.e2e.audit.notes_project import audit, notes, write
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs
 
@@ -18,45 +16,8 @@ pytestmark = [
     needs("docker-compose"),
     needs("haproxy"),
 ]
-JOURNEY = """write: {post: /notes, text: "{value}"}
-read: {get: /notes, query: {text: "{value}"}}
-"""
 REDIS = {"image": "${REDIS_IMAGE}", "restart": "always"}
 FETCH = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1])"
-
-
-def notes(*volumes, command="", ports=(8000,), **environment):
-    return {
-        "image": "${PYTHON_IMAGE}",
-        "command": f"python3 -u /notes.py {command}",
-        "init": True,
-        "restart": "always",
-        "environment": environment,
-        "ports": list(ports),
-        "volumes": ["./notes.py:/notes.py:ro", *volumes],
-    }
-
-
-def write(project, **services):
-    shutil.copy(Path(__file__).with_name("notes.py"), project.folder)
-    (project.folder / "notes.yaml").write_text(JOURNEY)
-    (project.folder / "compose.yaml").write_text(yaml.safe_dump({"services": services, "volumes": {"data": {}}}))
-    project.blackstart.cwd = project.folder
-
-
-def audit(project, *options, **services):
-    """The exit code, the findings by id, and the whole result."""
-    write(project, **services)
-    code, result = project.blackstart.call("audit", *options, "--json", timeout_s=800)
-    print(project.blackstart.said())
-    return code, {finding["id"]: finding for finding in result.get("findings", ())}, result
-
-
-def test_a_journey_finds_what_sqlite_loses_on_a_volume_that_two_services_share(project):
-    web = notes("data:/data", DATABASE="/data/notes.db", SYNCHRONOUS="OFF")
-    backup = {"image": "${PYTHON_IMAGE}", "command": "sleep 999", "init": True, "volumes": ["data:/data:ro"]}
-    code, found, _ = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes", web=web, backup=backup)
-    assert (code, "synchronous=EXTRA" in found["loss:web"]["remedy"]) == (1, True)
 
 
 @pytest.mark.parametrize(
@@ -93,14 +54,6 @@ def test_a_journey_judges_a_volume_with_a_new_file_for_each_write(project):
     web = notes("data:/data", DIRECTORY="/data")
     code, found, result = audit(project, "--journey=notes.yaml", "--only=power-off:web:writes", web=web)
     assert (code, list(found), [gap for gap in result["untested"] if "volume" in gap["id"]]) == (1, ["loss:web"], [])
-
-
-def test_data_that_is_safe_is_called_so(project):
-    web = notes("data:/data", DATABASE="/data/notes.db")
-    only = "--only=recreate,power-off:web:writes,and-restart"
-    code, _, result = audit(project, "--journey=notes.yaml", only, web=web)
-    assert (code, "of the journeys outlasted 3 power cuts of web" in result["headline"]) == (0, True)
-    assert [outcome["intact"] for outcome in result["experiments"]] == [[], *[["/data/notes.db"]] * 2]
 
 
 def test_data_outside_the_declared_volumes_is_found_with_the_power_cut_that_it_would_survive(project):

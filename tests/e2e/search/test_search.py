@@ -1,14 +1,13 @@
 """Searches on private copies of Debian's etcd, PostgreSQL and Redis, whose weak settings are known."""
 
 import json
-import shutil
 import signal
-from pathlib import Path
 
 import pytest
 
 from chaos.machines.docker import engine
 from tests.e2e.audit.test_private import leftovers
+from tests.e2e.search.searching import ON_A_COPY, SEARCH, found, set_up
 from tests.e2e.systems.test_etcd import FILES
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs
@@ -20,31 +19,11 @@ pytestmark = [
     pytest.mark.timeout(1500),
     *map(needs, ("docker-compose", "etcd", "redis-server", "pg_createcluster")),
 ]
-SEARCH = ("explore", "--targets", "targets.yaml", "--seed", "1")
-ON_A_COPY = ("--targets", "targets.yaml", "--compose", "compose.yaml")
-
-
-def set_up(project, system, **variables):
-    if system == "etcd":
-        for name, text in FILES.items():
-            (project.folder / name).write_text(text.replace("${IMAGE:-debian-etcd}", "${PYTHON_IMAGE}"))
-    else:
-        shutil.copytree(Path(__file__).with_name(system), project.folder, dirs_exist_ok=True)
-    with (project.folder / ".env").open("a") as file:
-        file.writelines(f"{name}={value}\n" for name, value in variables.items())
-    project.blackstart.cwd = project.folder
-    return project.blackstart
 
 
 def change(path, old, new):
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new))
-
-
-def found(blackstart):
-    code, record = blackstart.call(*SEARCH, "--repeat", "0", "--json", timeout_s=1200)
-    assert code == 1, blackstart.said()
-    return record["violation"]
 
 
 def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
@@ -58,15 +37,6 @@ def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
     assert "It met 4 faults in one play" in blackstart.said()
     (report,) = project.folder.glob("runs/*/report.html")
     assert "What the nodes logged" in report.read_text()
-
-
-def test_postgresql_without_synchronous_commit_loses_writes_through_one_fault(project):
-    # With the usual delay, a power cut now and then loses nothing.
-    blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off", WAL_WRITER_DELAY="10s")
-    violation = found(blackstart)
-    assert (violation["kind"], len(violation["faults"])) == ("durability", 1)
-    code, repeated = blackstart.call("run", violation["playbook"], *ON_A_COPY, "--repeat", "3", "--json", timeout_s=600)
-    assert (code, len(repeated["plays"])) == (1, 3), blackstart.said()
 
 
 def test_sentinel_loses_writes_through_a_failover(project):

@@ -1,0 +1,3 @@
+from tests.e2e.audit.conftest import images, project
+
+__all__ = ["images", "project"]

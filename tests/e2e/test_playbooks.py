@@ -1,0 +1,130 @@
+"""Every shipped playbook passes, and every seeded bug is caught. Each is played once, on the cheapest runtime that
+shows what it is about. ``make test-repeats`` plays them on other runtimes, too.
+
+The id of a test begins with its runtime: ``-k embedded`` selects by that.
+"""
+
+import json
+
+import pytest
+
+from chaos import cli
+from cluster.gameday.plants import catalogue
+from tests.helpers.blackstart import REAL_RUNTIMES
+from tests.helpers.places import PLAYBOOKS, ROOT
+
+pytestmark = pytest.mark.timeout(600)
+SHIPPED = sorted(path.stem for path in PLAYBOOKS.glob("*.yaml"))
+
+PLAYED_ON = {
+    # They reach into Docker's bridge, its volumes, and the images of the archive and the load.
+    "docker": ("leader-partition", "bit-rot", "archive-outage", "fat-finger"),
+    # Each shows something of the kernel or of real disks.
+    "local": (
+        "bank-under-partition",
+        "bit-rot-in-the-log",
+        "disk-full",
+        "drain-a-zone",
+        "gray-leader",
+        "hot-partition",
+        "identity-and-keys-dark",
+        "indexed-az-power-off",
+        "log-replica-heal",
+        "node-added",
+        "one-way-cut",
+        "random-power-off",
+        "region-power-off",
+        "rolling-restart",
+        "two-zone-blackout",
+    ),
+    # Their checks and actions would otherwise never pass on the real clock.
+    "embedded": ("bad-release", "lost-answers", "noisy-neighbour", "region-dark", "stream-through-failover"),
+}
+"""The other playbooks are simulated."""
+
+PLAYED_BY_OTHER_TESTS = {
+    "az-power-off": "tests/e2e/test_installed.py",
+    "cold-router-fleet": "tests/sim/services/test_service_days.py",
+    "heal-under-load": "tests/sim/days/test_heal_under_load.py",
+    "metadata-storm": "tests/sim/services/test_service_days.py",
+    "prime-day": "tests/sim/capacity/test_capacity_days.py",
+    "restore-under-fire": "tests/sim/backups/test_restore_days.py",
+}
+NEED_A_KERNEL = ("broken-connections", "scarce-resources")
+"""They cannot be played in one process. ``blackstart fault selftest`` has their faults."""
+ON_BOTH_REAL_RUNTIMES = ("az-power-off", "leader-partition", "region-power-off", *NEED_A_KERNEL)
+
+REAL_PLANTS = {"ack-before-fsync": "local", "ack-before-quorum": "docker", "swallow-errors": "docker"}
+"""The first loses what a file system has not written yet. The others must reach a node's and a canary's container."""
+
+
+def case(runtime, name, value, *marks):
+    needs = {**REAL_RUNTIMES, "simulated": pytest.mark.deterministic}
+    if runtime in needs:
+        marks += (needs[runtime],)
+    return pytest.param(runtime, value, id=f"{runtime}-{name}", marks=marks)
+
+
+def runtime_of(playbook):
+    """Where a playbook is played once; None if that is not done here."""
+    if playbook in PLAYED_BY_OTHER_TESTS or playbook in NEED_A_KERNEL:
+        return None
+    return next((runtime for runtime, playbooks in PLAYED_ON.items() if playbook in playbooks), "simulated")
+
+
+def playbook_cases():
+    for playbook in SHIPPED:
+        first = runtime_of(playbook)
+        if first is not None:
+            yield case(first, playbook, playbook)
+        others = [] if playbook in NEED_A_KERNEL else ["embedded"]
+        if playbook in ON_BOTH_REAL_RUNTIMES:
+            others += REAL_RUNTIMES
+        yield from (case(runtime, playbook, playbook, pytest.mark.repeat) for runtime in others if runtime != first)
+
+
+def plant_cases():
+    """Each check has to fail once on the real clock. It finds its other bugs in the simulator."""
+    have_failed = {plant.caught_by for plant in catalogue() if plant.name in REAL_PLANTS}
+    for plant in catalogue():
+        runtime = "simulated" if plant.caught_by in have_failed else "embedded"
+        have_failed.add(plant.caught_by)
+        yield case(REAL_PLANTS.get(plant.name, runtime), plant.name, plant)
+
+
+def play(blackstart, playbook, *options):
+    """The exit code and the verdict."""
+    if blackstart.runtime == "simulated":
+        # In this process, which has the limit on CPU time and the idle priority.
+        runs = blackstart.home / "runs"
+        code = cli.run(["run", str(ROOT / playbook), "--runtime=simulated", f"--out={runs}", "--no-human", *options])
+        (verdict,) = runs.glob("*/verdict.json")
+        return code, json.loads(verdict.read_text())
+    process = blackstart.run(playbook, *options)
+    output, _ = process.communicate()
+    assert output, blackstart.said()[-3000:]
+    return process.returncode, json.loads(output)
+
+
+def test_the_tables_name_only_what_is_shipped():
+    named = {*PLAYED_BY_OTHER_TESTS, *ON_BOTH_REAL_RUNTIMES}.union(*PLAYED_ON.values())
+    assert named <= set(SHIPPED)
+    assert set(REAL_PLANTS) <= {plant.name for plant in catalogue()}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("blackstart", "playbook"), list(playbook_cases()), indirect=["blackstart"])
+def test_a_playbook_passes(blackstart, playbook):
+    code, verdict = play(blackstart, f"playbooks/{playbook}.yaml")
+    assert (code, verdict["verdict"]) == (0, "passed"), "\n".join(verdict["why"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("blackstart", "plant"), list(plant_cases()), indirect=["blackstart"])
+def test_a_seeded_bug_is_caught_by_its_check(blackstart, plant):
+    code, verdict = play(blackstart, plant.playbook, "--plant", plant.name, "--seed", str(plant.seed))
+    why = "\n".join(verdict["why"])
+    assert (code, verdict["verdict"], verdict["plant"]) == (1, "failed", plant.name), why
+    (check,) = (check for check in verdict["checks"] if check["name"] == plant.caught_by)
+    assert check["result"] == "failed", why
+    assert any(finding["what"] for finding in check["findings"]), "the lost or wrong operation is named"

@@ -23,7 +23,7 @@ PYTEST ?= -n 3 --dist loadfile --no-loadscope-reorder
 # wait for the others.
 QUICK := tests/tidy tests/core tests/unit tests/contract
 
-.PHONY: help gameday quick test test-slow test-all test-vm cluster dashboard lint docs pin-format format venv system system-test bench scale soak clean
+.PHONY: help gameday quick test test-slow test-all test-repeats test-vm cluster dashboard lint docs pin-format format venv system system-test bench scale soak clean
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -32,7 +32,7 @@ gameday: system $(PLAY_STAMP) ## set everything up and play a zone's power cut (
 	$(BIN)/blackstart run $(PLAYBOOK) $(ARGS)
 
 # Bytecode is kept whatever the shell says: each worker, and each program that a test starts, would compile all again.
-quick test test-slow: export PYTHONDONTWRITEBYTECODE =
+quick test test-slow test-repeats: export PYTHONDONTWRITEBYTECODE =
 
 quick: venv ## the quick tests that need neither Docker nor root (PYTEST=... for flags of pytest)
 	$(BIN)/pytest -q $(PYTEST) -m "not docker and not root and not slow and not long" $(QUICK)
@@ -41,10 +41,14 @@ test: system system-test venv ## set everything up and run the tests (PYTEST=...
 	$(BIN)/pytest $(PYTEST) -m "not slow"
 
 test-slow: system system-test venv ## the tests that need many seconds: long simulations, whole game days, earlier releases, etcd and Redis
-	$(BIN)/pytest -m slow
+	$(BIN)/pytest -m "slow and not repeat"
 
-test-all: ## every step of CI without its time limit; goes on where it was interrupted (ARGS=... for single steps)
+test-all: ## every step of CI that is due, without a time limit (ARGS=... for single steps)
 	.ci/run --all $(ARGS)
+
+test-repeats: system system-test venv ## further plays of what test-all plays once, and 200 more seeds (ARGS=... for flags of pytest)
+	$(BIN)/pytest -m repeat $(ARGS)
+	$(BIN)/blackstart explore --start 100 --seeds 200
 
 test-vm: system venv ## faults and game days in a Debian guest with systemd and cgroup v2 (as root; SUITE=... for another release)
 	$(call install,qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap ssh:openssh-client,)
@@ -80,6 +84,7 @@ lint: venv ## style, types, import arrows
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
+	$(BIN)/mypy .ci/*.py
 	$(BIN)/lint-imports
 
 format: venv ## put the code into shape

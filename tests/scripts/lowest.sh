@@ -2,7 +2,7 @@
 # Installs exactly the oldest libraries that pyproject.toml allows, into an environment of its own, and runs the tests that
 # lean on them most: a bound that nobody tried is a promise that nobody keeps. PYTHON names the interpreter.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 python=${PYTHON:-.venv/bin/python}
 home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT

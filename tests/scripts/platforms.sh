@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What can be checked on Linux for macOS and Windows: wheels of every dependency, and the calls that the source makes.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT
 

@@ -1,6 +1,6 @@
 // AWS's SDK for Go: another language's signatures, retries, checksums, waiters, pagers, marshalling and typed errors.
 //
-// Built against Debian's golang-github-aws-aws-sdk-go-dev (.ci/clients.py); asks the endpoint in ENDPOINT, with the
+// Built against Debian's golang-github-aws-aws-sdk-go-dev (tests/scripts/clients.py); asks the endpoint in ENDPOINT, with the
 // keys and the region of the usual AWS variables. Leaves with 1 and the first thing that was not as it must be.
 package main
 

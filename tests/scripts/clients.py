@@ -1,6 +1,6 @@
 """Clients on a real cluster: boto3, the AWS CLI, aiobotocore, aiodynamo, PynamoDB, AWS's SDK for Go.
 
-``.ci/clients.py [--runtime local | --endpoint URL] [--no-go]``: 0 if every client does what it is for. The
+``tests/scripts/clients.py [--runtime local | --endpoint URL] [--no-go]``: 0 if every client does what it is for. The
 Python ones live in an environment of their own (``.venv-clients``, the extra ``clients``): they want each their own
 botocore. Go's compiler and SDK are two Debian packages, installed when root has them not; where they cannot be had,
 that client counts as failed unless it was left out on purpose.
@@ -20,8 +20,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
-CHECKS = ROOT / ".ci" / "real_clients"
+ROOT = Path(__file__).resolve().parents[2]
+CHECKS = Path(__file__).with_name("real_clients")
 VENV = ROOT / ".venv-clients"
 STAMP = VENV / ".installed"
 LIMIT_S = 600

@@ -1,7 +1,7 @@
 """The API from outside, on a real cluster: the contract tests with all well, then while a zone has no power.
 
-``.ci/contract.py [--runtime local]``: 0 if every test passes, and in the outage none fails (those that met a 500, a 503
-or throttling are counted, and must not be the most).
+``tests/scripts/contract.py [--runtime local]``: 0 if every test passes, and in the outage none fails (those that
+met a 500, a 503 or throttling are counted, and must not be the most).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 
 from chaos.machines import state_dir
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 BIN = ROOT / ".venv" / "bin"
 OUTAGE_S = 90
 LIMIT_S = 600

@@ -1,7 +1,7 @@
 """A seed that fails on one machine is replayed on another, whose Python is seldom the same.
 
-``.ci/newest.py [PYTHON]``: 0 if explored seeds and a simulated game day have the same fingerprints on that interpreter
-as on ours. Without one, micromamba installs the newest.
+``tests/scripts/newest.py [PYTHON]``: 0 if explored seeds and a simulated game day have the same fingerprints on that
+interpreter as on ours. Without one, micromamba installs the newest.
 """
 
 from __future__ import annotations
@@ -16,14 +16,13 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 NEWEST = "3.14"
 SEEDS = 25
-LIMIT_S = 600
 
 
 def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=LIMIT_S)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     if done.returncode:
         raise SystemExit(f"{' '.join(map(str, command))}: exit code {done.returncode}\n{done.stderr[-3000:]}")
     return done
@@ -31,7 +30,7 @@ def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
 
 def newest(home: Path) -> Path:
     if shutil.which("micromamba") is None:
-        raise SystemExit("name a newer Python, as in .ci/newest.py python3.14, or install micromamba")
+        raise SystemExit("name a newer Python, as in tests/scripts/newest.py python3.14, or install micromamba")
     places = ("--root-prefix", home / "mamba", "--prefix", home / "python")
     run("micromamba", "create", "--yes", *places, "--channel", "conda-forge", f"python={NEWEST}")
     return home / "python/bin/python"

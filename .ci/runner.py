@@ -1,0 +1,207 @@
+"""Run the steps of CI.
+
+Without arguments this is a landing: the steps that always run, and as many of the due ones as fit into 70 minutes.
+A step is due if a file that it uses has changed since its last recorded pass.
+"""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+import signal
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from job import Job
+from passes import Passes
+from steps import PHASES, PYTEST, STEPS, Lane, Step
+
+ROOT = Path(__file__).resolve().parents[1]
+BUDGET_MINUTES = 70
+SLOWER = 2
+"""A landing starts a due step only if it would end within the budget on a machine that is this many times slower."""
+DEADLINE_MINUTES = 85
+"""A landing stops what still runs by then: the CI service ends it at 90 minutes, without a table."""
+REPLAY_MINUTES = 3
+"""The expected time of one deferred test."""
+POLL_S = 0.2
+
+PASSED, FAILED, KEPT, NOT_RUN = "passed", "FAILED", "kept", "NOT RUN"
+Lanes = Mapping[Lane, Sequence[Step]]
+
+
+class Result(NamedTuple):
+    word: str
+    note: str
+    seconds: float = 0.0
+
+
+class Run:
+    """Runs steps in their lanes, and collects the results."""
+
+    def __init__(self, lanes: Lanes, root: Path, *, is_landing: bool, are_named: bool = False) -> None:
+        self._lanes, self._root, self._is_landing = lanes, root, is_landing
+        self._passes = Passes(root)
+        self._began = time.monotonic()
+        self._jobs: dict[Lane, Job] = {}
+        self._deferred: dict[Step, list[str]] = {}
+        self._stopped_because = ""
+        self.results: dict[str, Result] = {}
+        self._queue: list[tuple[Lane, Step]] = []
+        """The steps to run, the most urgent first."""
+        for lane, steps in lanes.items():
+            for step in steps:
+                why = "it is named" if are_named and lane is not Lane.SET_UP else self._why_run(lane, step)
+                if why:
+                    self._queue.append((lane, step))
+                    self.results[step.name] = Result(NOT_RUN, why)
+                else:
+                    self.results[step.name] = Result(KEPT, "what it uses is unchanged since it passed")
+        if is_landing:
+            self._queue.sort(key=lambda entry: () if entry[1].always else self._passes.turn(entry[1]))
+
+    def _why_run(self, lane: Lane, step: Step) -> str:
+        if lane is Lane.SET_UP or (step.always and self._is_landing):
+            return "it always runs"
+        return self._passes.why_due(step)
+
+    @property
+    def minutes(self) -> float:
+        return (time.monotonic() - self._began) / 60
+
+    def run(self) -> bool:
+        """Returns whether nothing has failed or was stopped."""
+        for lanes in PHASES:
+            self._run_lanes(lanes)
+            if Lane.SET_UP in lanes and self._names(FAILED):
+                self.stop("the set-up failed")
+        for step, tests in self._deferred.items():
+            self._replay(step, tests)
+        return not (self._names(FAILED) or self._stopped_because)
+
+    def stop(self, why: str) -> None:
+        self._stopped_because = self._stopped_because or why
+
+    def _run_lanes(self, lanes: Sequence[Lane]) -> None:
+        while self._jobs or any(lane in lanes for lane, _ in self._queue):
+            for lane, step in list(self._queue):
+                if lane not in lanes or lane in self._jobs:
+                    continue
+                if self._may_start(step, self._minutes_owed(lane, step)):
+                    self._start(lane, step)
+                self._queue.remove((lane, step))
+            self._watch()
+
+    def _minutes_owed(self, lane: Lane, step: Step) -> float:
+        """The time that must remain after a step, for work that cannot be done beside it."""
+        more_urgent = self._queue[: self._queue.index((lane, step))]
+        alone = sum(other.minutes for its_lane, other in more_urgent if its_lane is Lane.ALONE)
+        # At worst, the background gets no processor until the other lanes have ended.
+        in_background = lane is Lane.BACKGROUND
+        rivals = [job for its_lane, job in self._jobs.items() if (its_lane is Lane.BACKGROUND) != in_background]
+        return alone + max((job.step.minutes for job in rivals), default=0)
+
+    def _may_start(self, step: Step, minutes_owed: float = 0) -> bool:
+        if self._stopped_because:
+            return False
+        if step.always or not self._is_landing:
+            return True
+        return self.minutes + SLOWER * (step.minutes + minutes_owed) <= BUDGET_MINUTES
+
+    def _start(self, lane: Lane, step: Step, *, is_replay: bool = False) -> None:
+        job = Job(step, self._root, in_background=lane is Lane.BACKGROUND, is_replay=is_replay)
+        self._jobs[lane] = job
+        self._say(f"{step.name} starts, with its output in {job.log.relative_to(self._root)}: {step.command}")
+
+    def _watch(self) -> None:
+        time.sleep(POLL_S)
+        if self._is_landing and self.minutes > DEADLINE_MINUTES:
+            self.stop(f"the landing took {DEADLINE_MINUTES} minutes")
+        if Lane.BACKGROUND in self._jobs and len(self._jobs) > 1:
+            self._jobs[Lane.BACKGROUND].allow_more(POLL_S)  # it waits for a processor, and does not hang
+        for lane, job in list(self._jobs.items()):
+            if self._stopped_because:
+                job.stop(self._stopped_because)
+            if job.has_ended():
+                del self._jobs[lane]
+                self._conclude(lane, job)
+
+    def _conclude(self, lane: Lane, job: Job) -> None:
+        step, before = job.step, self.results[job.step.name]
+        seconds = before.seconds + job.seconds
+        if not job.has_passed:
+            result = Result(FAILED, job.stopped_because or f"see {job.log.relative_to(self._root)}", seconds)
+            self._passes.forget(step)
+        elif tests := job.deferred_tests():
+            result = Result(NOT_RUN, f"tests to play again alone, since the host was busy: {len(tests)}", seconds)
+            self._deferred[step] = tests
+        else:
+            result = Result(PASSED, before.note, seconds)
+            if lane is not Lane.SET_UP:
+                self._passes.record(self._step_named(step.name), seconds)
+        self.results[step.name] = result
+        print(job.log.read_text(errors="replace"), end="")
+        self._say(f"{step.name}: {result.word} after {clock(job.seconds)} ({result.note})")
+
+    def _replay(self, step: Step, tests: Sequence[str]) -> None:
+        replay = step._replace(command=f"{PYTEST} {shlex.join(tests)}", minutes=REPLAY_MINUTES * len(tests))
+        if self._may_start(replay):
+            self._start(Lane.ALONE, replay, is_replay=True)
+            self._run_lanes([Lane.ALONE])
+
+    def _step_named(self, name: str) -> Step:
+        return next(step for steps in self._lanes.values() for step in steps if step.name == name)
+
+    def _names(self, word: str) -> list[str]:
+        return [name for name, result in self.results.items() if result.word == word]
+
+    def _say(self, text: str) -> None:
+        print(f"=== {clock(60 * self.minutes)} {text}", flush=True)
+
+    def print_table(self) -> None:
+        if self._stopped_because:
+            print(f"=== stopped: {self._stopped_because}")
+        if left := self._names(NOT_RUN):
+            print(f"=== due, but not run: .ci/run {' '.join(left)}")
+        row = "{:20} {:10} {:7} {:>6} {:>8}  {}".format
+        print(row("step", "lane", "result", "time", "expected", "note"))
+        for lane, steps in self._lanes.items():
+            for step in steps:
+                word, note, seconds = self.results[step.name]
+                taken = clock(seconds) if seconds else ""
+                print(row(step.name, lane.name.lower(), word, taken, clock(60 * step.minutes), note))
+        counts = [f"{len(self._names(word))} {word}" for word in (PASSED, FAILED, KEPT, NOT_RUN)]
+        print(row("all", "", "", clock(60 * self.minutes), "", ", ".join(counts)), flush=True)
+
+
+def clock(seconds: float) -> str:
+    minutes, rest = divmod(round(seconds), 60)
+    return f"{minutes}:{rest:02}"
+
+
+def main() -> int:
+    names = [step.name for steps in STEPS.values() for step in steps]
+    parser = argparse.ArgumentParser(".ci/run", description=__doc__)
+    parser.add_argument("--all", action="store_true", help="every step that is due, however long it takes")
+    parser.add_argument("--dry", action="store_true", help="run nothing; list the steps, and why they would run")
+    parser.add_argument("names", nargs="*", metavar="STEP", help=f"only these, due or not: {', '.join(names)}")
+    arguments = parser.parse_args()
+    if unknown := sorted(set(arguments.names) - set(names)):
+        parser.error(f"there is no step {', '.join(unknown)}; --dry lists them")
+    lanes = dict(STEPS)
+    if arguments.names:
+        for lane in set(lanes) - {Lane.SET_UP}:
+            lanes[lane] = [step for step in lanes[lane] if step.name in arguments.names]
+    run = Run(lanes, ROOT, is_landing=not (arguments.all or arguments.names), are_named=bool(arguments.names))
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: run.stop("interrupted"))
+    has_passed = arguments.dry or run.run()
+    run.print_table()
+    return 0 if has_passed else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from tests.helpers.programs import slow_except
+from tests.helpers.programs import needs, slow_except
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwright package (extra: dev)")
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium: apt-get install chromium")
+pytestmark = needs(CHROMIUM or "chromium")
 
 from canaries.dashboard import words  # noqa: E402
 from canaries.dashboard.source import ShownRun  # noqa: E402

@@ -18,12 +18,12 @@ from reports.conclude import conclude
 from reports.render.charts import Axis, Bin, LabelledSpan, timeline
 from reports.render.page import style
 from tests.helpers.past_runs import Past, past_run
-from tests.helpers.programs import slow_except
+from tests.helpers.programs import needs, slow_except
 from tests.helpers.report_runs import Shape, make_run
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwright package (extra: dev)")
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium: apt-get install chromium")
+pytestmark = needs(CHROMIUM or "chromium")
 
 ARGUMENTS = [
     "--no-sandbox",

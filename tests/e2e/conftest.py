@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.helpers.blackstart import REAL_RUNTIMES, Blackstart
+from tests.helpers.programs import lacks
 
 
 def engine_answers() -> bool:
@@ -24,9 +25,9 @@ def engine_answers() -> bool:
 @pytest.fixture(params=[pytest.param(runtime, marks=need) for runtime, need in REAL_RUNTIMES.items()])
 def blackstart(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Blackstart]:
     if request.param == "local" and os.geteuid() != 0:
-        pytest.skip("the local runtime wants root")
+        lacks("the local runtime wants root")
     if request.param == "docker" and not engine_answers():
-        pytest.skip("no Docker engine answers")
+        lacks("no Docker engine answers")
     made = Blackstart(tmp_path, request.param)
     yield made
     for process in made.started:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NoReturn
 
 import pytest
 
@@ -14,6 +14,13 @@ def needs(program: str) -> pytest.MarkDecorator:
     """Skip a test where ``program`` is not installed. With ``BLACKSTART_TEST_ALL`` set, as in CI, it fails instead."""
     skipped = shutil.which(program) is None and not os.environ.get("BLACKSTART_TEST_ALL")
     return pytest.mark.skipif(skipped, reason=f"{program} is not installed")
+
+
+def lacks(what: str) -> NoReturn:
+    """Skip a test for which this machine lacks something. In CI it fails, or its step would be recorded as passed."""
+    if os.environ.get("BLACKSTART_TEST_ALL"):
+        pytest.fail(what)
+    pytest.skip(what)
 
 
 def slow_except(cases: Iterable[Any], *quick: Any) -> list[Any]:

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.programs import lacks
 from tests.kubernetes.cluster import HERE, Kubernetes, run
 
 KINDS = "pods,jobs,services,secrets,pvc"
@@ -18,7 +19,7 @@ KINDS = "pods,jobs,services,secrets,pvc"
 def kubernetes(tmp_path_factory):
     programs = all(map(shutil.which, ("micromamba", "containerd", "etcd", "haproxy", "redis-server", "gcc")))
     if os.geteuid() or not programs or not Path("/sys/fs/cgroup/freezer").exists():
-        pytest.skip("needs root, cgroup v1 and the programs that up.sh lists")
+        lacks("needs root, cgroup v1 and the programs that up.sh lists")
     kept = os.environ.get("BLACKSTART_TEST_KUBERNETES")
     cluster = Kubernetes(Path(kept or tmp_path_factory.mktemp("kubernetes") / "cluster"))
     try:

@@ -13,6 +13,7 @@ from chaos.machines.agent.targetops.disks import try_abort
 from reports.rundir.history import read_records
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
+from tests.helpers.programs import lacks
 from tests.helpers.servers import shop
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
@@ -161,7 +162,7 @@ def test_a_client_of_your_own_runs_in_a_pod(namespace):
 def test_the_clock_and_the_files_of_a_pod_go_wrong(namespace):
     """The self-test has neither libfaketime nor bit rot. Redis hides its environment from the agent."""
     if not (library := next(Path("/usr/lib").glob("*/faketime"), None)):
-        pytest.skip("needs libfaketime")
+        lacks("needs libfaketime")
     text = REDIS.replace("volumes: [", f"volumes: [{{name: lib, hostPath: {{path: {library}}}}}, ")
     text = text.replace("volumeMounts: [", "volumeMounts: [{name: lib, mountPath: /faketime, readOnly: true}, ")
     namespace.deploy(text + FAKETIME, "statefulset/redis")

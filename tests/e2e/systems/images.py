@@ -11,18 +11,17 @@ import tempfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-import pytest
-
 from blackstart._shared.locks import locked
 from chaos.machines.docker import engine
 from chaos.machines.docker.images.local_base import import_image, pack_programs
 from chaos.machines.docker.images.native import cache
+from tests.helpers.programs import lacks
 
 
 def image_of(programs: Iterable[str], others: Mapping[str, Path]) -> str:
     """The name of an image with programs from the path and other files."""
     if os.geteuid() != 0 or engine.missing():
-        pytest.skip("needs root and a Docker engine")
+        lacks("needs root and a Docker engine")
     files = {f"/usr/bin/{name}": Path(path) for name in programs if (path := shutil.which(name))}
     files |= others
 

@@ -10,6 +10,7 @@ import pytest
 
 from cluster.runtime import Cluster, choose
 from cluster.topology import parse
+from tests.helpers.programs import lacks
 from tests.helpers.small_cluster import STAND_IN
 
 TINY = """
@@ -25,7 +26,7 @@ disks: {storage: 64M, autoadmin: 64M}
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
     if os.geteuid() != 0:
-        pytest.skip("needs root: network namespaces, loop devices and nftables")
+        lacks("needs root: network namespaces, loop devices and nftables")
     made = choose("local").up(parse(TINY), command=["python", str(STAND_IN)])
     try:
         yield made

@@ -16,6 +16,7 @@ from cluster.gameday.evidence.scrub import reader_of
 from cluster.runtime import Cluster, NodeFailed
 from cluster.runtime.control import Control
 from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.programs import lacks
 
 REGION = """
 name: least
@@ -38,7 +39,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 def shell(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Blackstart:
     """The command line, on one of the runtimes, with a state directory that this process shares."""
     if (missing := runtime.runtime_of_kind(request.param).missing()) is not None:
-        pytest.skip(f"{request.param}: {missing}")
+        lacks(f"{request.param}: {missing}")
     made = Blackstart(tmp_path, request.param)
     monkeypatch.setenv("XDG_STATE_HOME", made.env["XDG_STATE_HOME"])
     (tmp_path / "least.yaml").write_text(REGION)

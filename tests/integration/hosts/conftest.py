@@ -13,6 +13,7 @@ import pytest
 
 from cluster.runtime import choose
 from cluster.topology import parse
+from tests.helpers.programs import lacks
 
 HERE = Path(__file__).parent
 TOPOLOGY = "{name: hosts, zones: {a: {a1: {storage: 3}}}, disks: {storage: 64M, autoadmin: 64M}}"
@@ -74,9 +75,9 @@ class Lab:
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
     if os.geteuid() != 0:
-        pytest.skip("needs root: network namespaces, loop devices and nftables")
+        lacks("needs root: network namespaces, loop devices and nftables")
     if not (FAKETIME and os.path.exists("/usr/sbin/sshd")):
-        (pytest.fail if os.environ.get("BLACKSTART_TEST_ALL") else pytest.skip)("needs openssh-server and libfaketime")
+        lacks("needs openssh-server and libfaketime")
     keys = tmp_path_factory.mktemp("keys")
     for name in ("host", "user", "stranger"):
         subprocess.run(["ssh-keygen", "-qt", "ed25519", "-N", "", "-f", keys / name], check=True)

@@ -9,6 +9,7 @@ import pytest
 
 from cluster import runtime
 from cluster.runtime import Cluster
+from tests.helpers.programs import lacks
 from tests.helpers.small_cluster import PROGRAMS, TINY, command
 
 KINDS = [
@@ -28,7 +29,7 @@ def kind(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
         monkeypatch.setenv("BLACKSTART_HELPER", "1")
     missing = runtime.runtime_of_kind(name).missing()
     if missing is not None:
-        pytest.skip(f"{name}: {missing}")
+        lacks(f"{name}: {missing}")
     return name
 
 

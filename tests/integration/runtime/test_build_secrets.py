@@ -12,6 +12,7 @@ from chaos.machines.docker.images import build_settings
 from chaos.machines.docker.images.builder import Images, on_base
 from cluster.runtime import trial
 from cluster.runtime.image import node_image
+from tests.helpers.programs import lacks
 
 BASE, TAG = "blackstart-trial:secrets-base", "blackstart-trial:secrets"
 RECIPE = b"""\
@@ -25,7 +26,7 @@ RUN test -n "$ftp_proxy" && test -n "$HTTPS_PROXY" && echo reached
 def test_no_password_stays_in_an_image(monkeypatch: pytest.MonkeyPatch) -> None:
     missing = engine.missing()
     if missing is not None:
-        pytest.skip(missing)
+        lacks(missing)
     monkeypatch.setenv("PIP_INDEX_URL", "https://ada:hunter2@index.invalid/simple")
     monkeypatch.setenv("https_proxy", "http://ada:hunter2@proxy.invalid:3128")
     api = engine.connect()

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import runtime
+from tests.helpers.programs import lacks
 from tests.helpers.small_cluster import STAND_IN, TINY, say
 
 
@@ -32,7 +33,7 @@ def test_a_node_finds_its_code_there(mounted: Path, tmp_path: Path, monkeypatch:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     missing = runtime.runtime_of_kind("local").missing()
     if missing is not None:
-        pytest.skip(f"local: {missing}")
+        lacks(f"local: {missing}")
     program = mounted / "node.py"
     shutil.copy(STAND_IN, program)
     cluster = runtime.choose("local").up(TINY, command=["python", str(program)])

@@ -10,6 +10,7 @@ from chaos.cli import run
 from chaos.machines import claims, state_dir
 from cluster import runtime
 from cluster.runtime import Cluster
+from tests.helpers.programs import lacks
 from tests.helpers.small_cluster import PROGRAMS, TINY, command, say, traces
 
 
@@ -21,7 +22,7 @@ def test_a_local_cluster_does_not_pin_the_disks_of_containers(tmp_path: Path, mo
     for kind in runtime.ON_MACHINES:
         missing = runtime.runtime_of_kind(kind).missing()
         if missing is not None:
-            pytest.skip(f"{kind}: {missing}")
+            lacks(f"{kind}: {missing}")
     containers = runtime.choose("docker").up(TINY, command=command("docker"), plant_path=PROGRAMS)
     try:
         # Its mount namespaces are copies of the host's, in which the containers' volumes are mounted right now.
@@ -42,7 +43,7 @@ def test_commands_without_an_id_leave_game_days_alone(tmp_path: Path, monkeypatc
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     missing = runtime.runtime_of_kind("local").missing()
     if missing is not None:
-        pytest.skip(missing)
+        lacks(missing)
     # Whatever else runs on this machine is not there for this test, should a guard be missing.
     monkeypatch.setattr(runtime, "list_clusters", lambda: dict.fromkeys(state_dir.known_ids(), "local"))
     made: list[Cluster] = []

@@ -63,6 +63,8 @@ class Job:
     def has_ended(self) -> bool:
         """Call this often: it also enforces the time limit."""
         if self._process.poll() is not None:
+            if self.stopped_because:
+                self._signal(signal.SIGKILL)  # children that have outlived it
             return True
         if time.monotonic() > self._hangs_at:
             self.stop("it hung")

@@ -24,13 +24,13 @@ class Passes:
     def __init__(self, root: Path) -> None:
         self._root, self._path = root, root / RECORD
         self._entries = json.loads(self._path.read_text()) if self._path.exists() else {}
-        self._head = "".join(self._git("rev-parse", "--short=12", "HEAD") or ["HEAD"])
+        self._head = "".join(self._git("rev-parse", "--short=12", "HEAD") or ["no commit"])
 
     def why_due(self, step: Step) -> str:
         """Why the last pass does not hold; empty if it does."""
         entry = self._entries.get(step.name)
         if entry is None:
-            return "no pass is recorded"
+            return "it had no recorded pass"
         if entry["command"] != step.command:
             return "its command has changed"
         changes = self._changes(step, entry["commit"])
@@ -50,11 +50,13 @@ class Passes:
         lot = hashlib.sha256(f"{self._head} {step.name}".encode()).hexdigest()
         return -self._commits_waited(step), lot
 
+    def uncommitted(self, step: Step) -> list[str]:
+        """The step's files that are not as on the commit with which this run began. A pass says nothing of that one."""
+        return self._changes(step, self._head) or []
+
     def record(self, step: Step, seconds: float) -> None:
-        """A pass counts only if what the step uses is committed, and has not changed during the run."""
-        if self._changes(step, self._head) == []:
-            self._entries[step.name] = {"commit": self._head, "seconds": round(seconds), "command": step.command}
-            self._save()
+        self._entries[step.name] = {"commit": self._head, "seconds": round(seconds), "command": step.command}
+        self._save()
 
     def forget(self, step: Step) -> None:
         self._entries.pop(step.name, None)
@@ -63,7 +65,7 @@ class Passes:
     def _commits_waited(self, step: Step) -> float:
         """The number of commits from the first one that made the step due."""
         entry = self._entries.get(step.name)
-        if entry is None:
+        if entry is None or entry["command"] != step.command:
             return math.inf
         log = self._git(
             "log", "--reverse", "--no-renames", "--name-only", "--format=tformat:/", f"{entry['commit']}..HEAD"

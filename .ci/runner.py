@@ -1,7 +1,7 @@
 """Run the steps of CI.
 
-Without arguments this is a landing: the steps that always run, and as many of the due ones as fit into 70 minutes.
-A step is due if a file that it uses has changed since its last recorded pass.
+Without arguments this is a landing, the check that a commit must pass to reach main: the steps that always run, and as
+many of the due ones as fit into 70 minutes. A step is due if a file that it uses has changed since its recorded pass.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import shlex
 import signal
 import sys
 import time
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -24,12 +25,14 @@ BUDGET_MINUTES = 70
 SLOWER = 2
 """A landing starts a due step only if it would end within the budget on a machine that is this many times slower."""
 DEADLINE_MINUTES = 85
-"""A landing stops what still runs by then: the CI service ends it at 90 minutes, without a table."""
+"""A landing stops what still runs by then: the CI service would end it at 90 minutes, without a table. The time beyond
+the budget is for cold caches, and for steps that hang."""
 REPLAY_MINUTES = 3
 """The expected time of one deferred test."""
 POLL_S = 0.2
 
-PASSED, FAILED, KEPT, NOT_RUN = "passed", "FAILED", "kept", "NOT RUN"
+PASSED, FAILED, KEPT, NOT_RUN, DUE = "passed", "FAILED", "kept", "NOT RUN", "due"
+INTERRUPTED = "interrupted"
 Lanes = Mapping[Lane, Sequence[Step]]
 
 
@@ -48,6 +51,8 @@ class Run:
         self._began = time.monotonic()
         self._jobs: dict[Lane, Job] = {}
         self._deferred: dict[Step, list[str]] = {}
+        self._uncommitted: dict[str, list[str]] = {}
+        """By step, its files that had uncommitted changes when it started."""
         self._stopped_because = ""
         self.results: dict[str, Result] = {}
         self._queue: list[tuple[Lane, Step]] = []
@@ -57,11 +62,13 @@ class Run:
                 why = "it is named" if are_named and lane is not Lane.SET_UP else self._why_run(lane, step)
                 if why:
                     self._queue.append((lane, step))
-                    self.results[step.name] = Result(NOT_RUN, why)
+                    self.results[step.name] = Result(DUE, why)
                 else:
                     self.results[step.name] = Result(KEPT, "what it uses is unchanged since it passed")
         if is_landing:
-            self._queue.sort(key=lambda entry: () if entry[1].always else self._passes.turn(entry[1]))
+            always = [(lane, step) for lane, step in self._queue if step.always]
+            others = [(lane, step) for lane, step in self._queue if not step.always]
+            self._queue = always + sorted(others, key=lambda entry: self._passes.turn(entry[1]))
 
     def _why_run(self, lane: Lane, step: Step) -> str:
         if lane is Lane.SET_UP or (step.always and self._is_landing):
@@ -90,26 +97,34 @@ class Run:
             for lane, step in list(self._queue):
                 if lane not in lanes or lane in self._jobs:
                     continue
-                if self._may_start(step, self._minutes_owed(lane, step)):
+                if why := self._why_not_start(lane, step):
+                    self.results[step.name] = Result(NOT_RUN, f"{why}; due because {self.results[step.name].note}")
+                else:
+                    self._uncommitted[step.name] = self._passes.uncommitted(step)
                     self._start(lane, step)
                 self._queue.remove((lane, step))
             self._watch()
 
-    def _minutes_owed(self, lane: Lane, step: Step) -> float:
-        """The time that must remain after a step, for work that cannot be done beside it."""
-        more_urgent = self._queue[: self._queue.index((lane, step))]
-        alone = sum(other.minutes for its_lane, other in more_urgent if its_lane is Lane.ALONE)
-        # At worst, the background gets no processor until the other lanes have ended.
-        in_background = lane is Lane.BACKGROUND
-        rivals = [job for its_lane, job in self._jobs.items() if (its_lane is Lane.BACKGROUND) != in_background]
-        return alone + max((job.step.minutes for job in rivals), default=0)
-
-    def _may_start(self, step: Step, minutes_owed: float = 0) -> bool:
+    def _why_not_start(self, lane: Lane, step: Step) -> str:
         if self._stopped_because:
-            return False
+            return self._stopped_because
         if step.always or not self._is_landing:
-            return True
-        return self.minutes + SLOWER * (step.minutes + minutes_owed) <= BUDGET_MINUTES
+            return ""
+        needed = step.minutes + self._minutes_of_rivals(lane) + self._minutes_alone_before(lane, step)
+        return "no time left" if self.minutes + SLOWER * needed > BUDGET_MINUTES else ""
+
+    def _minutes_of_rivals(self, lane: Lane) -> float:
+        """At worst, the background gets no processor until the steps beside it have ended. Their times then add up."""
+        if lane is Lane.BACKGROUND:
+            return max((job.step.minutes for job in self._jobs.values()), default=0)
+        background = self._jobs.get(Lane.BACKGROUND)
+        return background.step.minutes if background else 0
+
+    def _minutes_alone_before(self, lane: Lane, step: Step) -> float:
+        """The time of what runs alone at the end, but is more urgent than this step."""
+        more_urgent = self._queue[: self._queue.index((lane, step))]
+        steps = sum(other.minutes for its_lane, other in more_urgent if its_lane is Lane.ALONE)
+        return steps + REPLAY_MINUTES * sum(map(len, self._deferred.values()))
 
     def _start(self, lane: Lane, step: Step, *, is_replay: bool = False) -> None:
         job = Job(step, self._root, in_background=lane is Lane.BACKGROUND, is_replay=is_replay)
@@ -134,21 +149,25 @@ class Run:
         seconds = before.seconds + job.seconds
         if not job.has_passed:
             result = Result(FAILED, job.stopped_because or f"see {job.log.relative_to(self._root)}", seconds)
-            self._passes.forget(step)
+            if job.stopped_because != INTERRUPTED:
+                self._passes.forget(step)
         elif tests := job.deferred_tests():
-            result = Result(NOT_RUN, f"tests to play again alone, since the host was busy: {len(tests)}", seconds)
+            result = Result(NOT_RUN, f"a busy host has made it play {len(tests)} of its tests again, alone", seconds)
             self._deferred[step] = tests
+        elif lane is Lane.SET_UP:
+            result = Result(PASSED, before.note, seconds)
+        elif files := self._uncommitted[step.name] or self._passes.uncommitted(self._step_named(step.name)):
+            result = Result(PASSED, f"not recorded, since {files[0]} is not committed", seconds)
         else:
             result = Result(PASSED, before.note, seconds)
-            if lane is not Lane.SET_UP:
-                self._passes.record(self._step_named(step.name), seconds)
+            self._passes.record(self._step_named(step.name), seconds)
         self.results[step.name] = result
         print(job.log.read_text(errors="replace"), end="")
         self._say(f"{step.name}: {result.word} after {clock(job.seconds)} ({result.note})")
 
     def _replay(self, step: Step, tests: Sequence[str]) -> None:
         replay = step._replace(command=f"{PYTEST} {shlex.join(tests)}", minutes=REPLAY_MINUTES * len(tests))
-        if self._may_start(replay):
+        if not self._stopped_because:
             self._start(Lane.ALONE, replay, is_replay=True)
             self._run_lanes([Lane.ALONE])
 
@@ -167,13 +186,14 @@ class Run:
         if left := self._names(NOT_RUN):
             print(f"=== due, but not run: .ci/run {' '.join(left)}")
         row = "{:20} {:10} {:7} {:>6} {:>8}  {}".format
-        print(row("step", "lane", "result", "time", "expected", "note"))
+        print(row("step", "lane", "result", "time", "expected", "why"))
         for lane, steps in self._lanes.items():
             for step in steps:
                 word, note, seconds = self.results[step.name]
                 taken = clock(seconds) if seconds else ""
                 print(row(step.name, lane.name.lower(), word, taken, clock(60 * step.minutes), note))
-        counts = [f"{len(self._names(word))} {word}" for word in (PASSED, FAILED, KEPT, NOT_RUN)]
+        words = Counter(result.word for result in self.results.values())
+        counts = [f"{count} {word}" for word, count in words.most_common()]
         print(row("all", "", "", clock(60 * self.minutes), "", ", ".join(counts)), flush=True)
 
 
@@ -187,7 +207,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(".ci/run", description=__doc__)
     parser.add_argument("--all", action="store_true", help="every step that is due, however long it takes")
     parser.add_argument("--dry", action="store_true", help="run nothing; list the steps, and why they would run")
-    parser.add_argument("names", nargs="*", metavar="STEP", help=f"only these, due or not: {', '.join(names)}")
+    parser.add_argument("names", nargs="*", metavar="STEP", help="only these steps, due or not; --dry lists them")
     arguments = parser.parse_args()
     if unknown := sorted(set(arguments.names) - set(names)):
         parser.error(f"there is no step {', '.join(unknown)}; --dry lists them")
@@ -197,7 +217,7 @@ def main() -> int:
             lanes[lane] = [step for step in lanes[lane] if step.name in arguments.names]
     run = Run(lanes, ROOT, is_landing=not (arguments.all or arguments.names), are_named=bool(arguments.names))
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: run.stop("interrupted"))
+        signal.signal(number, lambda *_: run.stop(INTERRUPTED))
     has_passed = arguments.dry or run.run()
     run.print_table()
     return 0 if has_passed else 1

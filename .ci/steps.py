@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import NamedTuple
 
-from uses import AUDITS, BENCHMARKS, DATABASE, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SWEEP, TARGET_FILES, Part
+from uses import AUDITS, BENCHMARKS, DATABASE, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SEARCH, SWEEP, TARGET_FILES, Part
 
 
 class Lane(Enum):
@@ -35,7 +35,7 @@ class Step(NamedTuple):
     """The expected time on two cores, beside the other lanes. In the background: if nothing else ran."""
     command: str
     parts: tuple[Part, ...] | None = None
-    """The optional parts of the product that it uses. None stands for every file of the repository."""
+    """The parts of the product that it uses besides the common ones (see uses.py); by default it uses every file."""
     always: bool = False
     """Every landing runs it, even if it is not due."""
 
@@ -46,10 +46,11 @@ PLAYBOOKS = "tests/e2e/test_playbooks.py"
 RELEASES = "tests/e2e/test_releases.py"
 ON_KUBERNETES = "tests/kubernetes/test_database.py"
 
-OURS = (DATABASE,)
-THEIRS = (AUDITS, TARGET_FILES)
-"""These tests use an installation from which the database has been taken away."""
-PRODUCT = (*OURS, *THEIRS, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SWEEP)
+OUR_DB = (DATABASE,)
+EXPLORING = (DATABASE, EXPLORER, SEARCH)
+COMPOSE = (AUDITS, SEARCH, TARGET_FILES)
+"""The tests on users' Compose projects have an installation from which the database has been taken away."""
+PRODUCT = (*EXPLORING, *COMPOSE, ISOLATION, LIVE_PAGE, PODS, SWEEP)
 
 
 def slow(arguments: str, markers: str = "slow") -> str:
@@ -67,44 +68,46 @@ STEPS = {
         Step("test", 8, "make test", always=True),
     ],
     Lane.CLUSTERS: [
-        Step("installed", 7, slow("tests/e2e/test_installed.py"), (*OURS, EXPLORER, SWEEP, TARGET_FILES), always=True),
-        Step("playbooks-docker", 9, slow(f"{PLAYBOOKS} -k docker"), OURS),
-        Step("power-cuts", 7, slow(f"{PLAYBOOKS} -k 'local and (power or blackout or fsync)'"), OURS),
-        Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k 'local and not (power or blackout or fsync)'"), OURS),
-        Step("releases", 13, slow(RELEASES), OURS),
-        Step("game-days", 6, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OURS),
-        Step("engines", 3, slow("tests/e2e/engines"), OURS),
-        Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OURS),
-        Step("clients", 2, f"{PYTHON} tests/scripts/clients.py", OURS),
-        Step("kubernetes-database", 12, slow(ON_KUBERNETES), (*OURS, PODS, TARGET_FILES)),
+        Step("installed", 7, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
+        Step("playbooks-docker", 9, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
+        Step("power-cuts", 7, slow(f"{PLAYBOOKS} -k 'local and (power or blackout or fsync)'"), OUR_DB),
+        Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k 'local and not (power or blackout or fsync)'"), OUR_DB),
+        Step("releases", 13, slow(RELEASES), OUR_DB),
+        Step("game-days", 6, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
+        Step("engines", 3, slow("tests/e2e/engines"), OUR_DB),
+        Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
+        Step("clients", 2, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
+        Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
     Lane.PROJECTS: [
-        Step("smoke", 4, slow("-n 3 tests/e2e/smoke"), THEIRS, always=True),
-        Step("kubernetes", 14, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (*OURS, *THEIRS, PODS, LIVE_PAGE)),
-        Step("systems", 8, slow("-n 3 --dist loadfile tests/e2e/systems"), (*THEIRS, ISOLATION)),
-        Step("audit", 11, slow("-n 3 tests/e2e/audit", "slow and not alone"), THEIRS),
-        Step("journeys", 5, slow("-n 3 tests/e2e/journeys"), THEIRS),
-        Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), THEIRS),
-        Step("search", 4, slow("-n 3 tests/e2e/search"), THEIRS),
-        Step("integration", 6, slow("-n 2 --dist loadfile tests/integration"), (*OURS, TARGET_FILES)),
-        Step("playbooks-embedded", 8, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OURS),
+        Step("smoke", 4, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
+        Step(
+            "kubernetes", 14, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (DATABASE, *COMPOSE, PODS, LIVE_PAGE)
+        ),
+        Step("systems", 8, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION)),
+        Step("audit", 11, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
+        Step("journeys", 5, slow("-n 3 tests/e2e/journeys"), COMPOSE),
+        Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
+        Step("search", 4, slow("-n 3 tests/e2e/search"), COMPOSE),
+        Step("integration", 6, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
+        Step("playbooks-embedded", 8, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
         Step(
             "slow-units",
             5,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
             (*PRODUCT, BENCHMARKS),
         ),
-        Step("lowest-versions", 1, "tests/scripts/lowest.sh", OURS),
+        Step("lowest-versions", 1, "tests/scripts/lowest.sh", OUR_DB),
     ],
     Lane.BACKGROUND: [
-        Step("seeds", 3, ".venv/bin/blackstart explore --seeds 100", (*OURS, EXPLORER), always=True),
-        Step("simulations", 7, slow("-n 2 tests/sim"), (*OURS, EXPLORER, LIVE_PAGE, BENCHMARKS)),
-        Step("playbooks-simulated", 4, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OURS),
+        Step("seeds", 3, ".venv/bin/blackstart explore --seeds 100", EXPLORING, always=True),
+        Step("simulations", 7, slow("-n 2 tests/sim"), (*EXPLORING, LIVE_PAGE, BENCHMARKS)),
+        Step("playbooks-simulated", 4, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OUR_DB),
         Step("models", 3, slow("-n 2 tests/core tests/unit", "slow and deterministic"), (*PRODUCT, BENCHMARKS)),
         Step("platforms", 2, "tests/scripts/platforms.sh", PRODUCT),
-        Step("newest-python", 3, f"{PYTHON} tests/scripts/newest.py", (*OURS, EXPLORER)),
+        Step("newest-python", 3, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
     ],
     Lane.ALONE: [
-        Step("audit-shop", 7, slow("-n 2 tests/e2e/audit", "alone"), THEIRS),
+        Step("audit-shop", 7, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
     ],
 }

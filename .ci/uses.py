@@ -15,17 +15,31 @@ Part = tuple[str, ...]
 """Files and folders that only some steps use. ``tests/tidy/test_ci_uses.py`` checks who imports them."""
 
 DATABASE = ("cluster", "playbooks", "tests/plants")
-AUDITS = ("chaos/audit", "chaos/commands/compose", "chaos/journeys")
+AUDITS = ("chaos/audit", "chaos/commands/compose", "chaos/journeys", "reports/audit")
 BENCHMARKS = ("benchmarks",)
 EXPLORER = ("cluster/gameday/explore",)
 ISOLATION = ("loadgen/isolation",)
 LIVE_PAGE = ("canaries/dashboard",)
 PODS = ("chaos/kubernetes", "cluster/gameday/kubernetes")
+SEARCH = ("chaos/search",)
 SWEEP = ("blackstart/sweep",)
 TARGET_FILES = ("chaos/systems/external", "chaos/machines/ssh", "loadgen/clients")
-PAGES = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "reports/rundir/README.md")
-RUNNER = (".ci/job.py", ".ci/passes.py", ".ci/runner.py", ".ci/steps.py", ".ci/uses.py")
-PARTS = (DATABASE, AUDITS, BENCHMARKS, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SWEEP, TARGET_FILES, PAGES, RUNNER)
+PARTS = (DATABASE, AUDITS, BENCHMARKS, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SEARCH, SWEEP, TARGET_FILES)
+
+COMMON = (
+    "chaos/commands/compose/flags.py",
+    "chaos/commands/compose/private_copy.py",
+    "chaos/kubernetes/faults",
+    "chaos/kubernetes/manifests.py",
+    "chaos/kubernetes/settings.py",
+    "chaos/search/player.py",
+)
+"""They lie in a part, but every game day or target file goes through them."""
+UNUSED = (
+    *("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "reports/rundir/README.md"),
+    *(".ci/job.py", ".ci/passes.py", ".ci/runner.py", ".ci/steps.py", ".ci/uses.py"),
+)
+"""Only ``lint`` and ``test`` read them, which use every file."""
 
 TEST_IMPORT = re.compile(r"\btests((?:\.\w+)+)(?: import (\([^)]*\)|.*))?")
 TEST_PATH = re.compile(r"\btests/(?!plants)[\w/.]*\w")
@@ -42,22 +56,30 @@ class Uses:
         """The tests and scripts that it runs, and the helpers that they import."""
         text = "".join(map(_read, self.modules))
         self._manual = [f"docs/{name}" for name in MANUAL_PATH.findall(text)]
+        self._named_data = TEST_PATH.findall(text)
 
     def __contains__(self, file: str) -> bool:
+        if is_within(file, COMMON):
+            return True
+        if is_within(file, UNUSED):
+            return False
         parts = [part for part in PARTS if is_within(file, part)]
-        if parts:
+        if parts:  # two, if one lies within the other, as the explorer does in the database
             return self._parts.issuperset(parts)
         if is_within(file, ["docs"]):
             return is_within(file, self._manual)
         if is_within(file, ["tests"]):
-            return self._has_test_file(self._root / file)
+            return self._has_test_file(file)
         return True
 
-    def _has_test_file(self, path: Path) -> bool:
+    def _has_test_file(self, file: str) -> bool:
+        path = self._root / file
         if path in self.modules:
             return True
         if path in _all_modules(self._root):
             return False
+        if is_within(file, self._named_data):
+            return True
         # Data, or a program that is started by its path. It belongs to the nearest folder that has tests or helpers.
         folders = {module.parent for module in _all_modules(self._root)}
         owner = next((folder for folder in path.parents if folder in folders), self._root)

@@ -109,6 +109,14 @@ def test_a_pass_with_uncommitted_changes_is_not_recorded(repository):
     assert repository.run(three_steps()) == ["always", "database"]
 
 
+def test_nor_is_one_whose_changes_were_reverted_while_it_ran(repository, capsys):
+    lanes = {Lane.ALONE: [step("a", "git checkout -q cluster")]}
+    (repository.path / OF_DATABASE).write_text("changed")
+    repository.run(lanes)
+    assert f"not recorded, since {OF_DATABASE} is not committed" in capsys.readouterr().out
+    assert repository.run(lanes) == ["a"]
+
+
 def test_nothing_runs_after_a_set_up_that_failed(repository):
     assert repository.run({Lane.SET_UP: [step("set-up", "false")], **three_steps()}) == ["set-up"]
     assert not repository.has_passed
@@ -121,7 +129,8 @@ def test_a_step_that_would_not_fit_on_a_slower_machine_is_named_and_stays_due(re
     assert named == "=== due, but not run: .ci/run long"
     assert header.split()[:4] == ["step", "lane", "result", "time"]
     assert (long.split()[2:4], short.split()[2]) == (["NOT", "RUN"], "passed")
-    assert total.endswith("1 passed, 0 FAILED, 0 kept, 1 NOT RUN")
+    assert total.endswith("1 NOT RUN, 1 passed")
+    assert "no time left" in long
     assert repository.run(lanes, is_landing=False) == ["long"]
 
 
@@ -181,6 +190,13 @@ def test_deferred_tests_are_played_once_more_at_the_end_and_decide_their_step(re
     assert repository.run(lanes) == ["a", "b", "test[x]"]
     assert (repository.words["a"], repository.has_passed) == (word, word == "passed")
     assert ("a" in repository.run(lanes)) == (word == "FAILED")
+
+
+def test_time_is_kept_for_replays_and_they_are_played_however_late_it_is(repository, monkeypatch):
+    monkeypatch.setattr(runner, "PYTEST", "echo >>.git/ran")
+    monkeypatch.setattr(runner, "REPLAY_MINUTES", runner.BUDGET_MINUTES)
+    deferring = step("a", "echo test >>$BLACKSTART_TEST_DEFERRED")
+    assert repository.run({Lane.CLUSTERS: [deferring], Lane.ALONE: [step("b")]}) == ["a", "test"]
 
 
 def test_a_step_that_also_has_a_failure_gets_no_replay(repository):

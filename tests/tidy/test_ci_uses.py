@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import sys
 from functools import cache
 
 import grimp
@@ -12,7 +13,7 @@ from steps import STEPS, Lane
 from tests.helpers.places import ROOT
 
 pytestmark = pytest.mark.long
-OPTIONAL = (uses.AUDITS, uses.EXPLORER, uses.ISOLATION, uses.LIVE_PAGE, uses.PODS, uses.SWEEP, uses.TARGET_FILES)
+OPTIONAL = [path for part in uses.PARTS if part not in (uses.DATABASE, uses.BENCHMARKS) for path in part]
 
 
 @cache
@@ -49,8 +50,9 @@ def test_a_change_of_the_product_makes_due_only_the_steps_that_use_its_part():
 
 def test_a_change_of_the_tests_makes_due_the_steps_that_load_it():
     assert due_after_a_change_of("tests/e2e/test_releases.py") == {"releases"}
-    assert due_after_a_change_of("tests/e2e/journeys/kinto/compose.yaml") == {"journeys"}
+    assert due_after_a_change_of("tests/e2e/journeys/kinto/compose.yaml") & {"journeys", "audit"} == {"journeys"}
     assert due_after_a_change_of("tests/e2e/audit/notes_project.py") == {"audit", "audit-shop", "smoke"}
+    assert "kubernetes" in due_after_a_change_of("tests/e2e/systems/redis/redis_client.py")
     assert "contract" in due_after_a_change_of("tests/contract/conftest.py")
     assert "releases" not in due_after_a_change_of("tests/helpers/report_synth.py")
 
@@ -62,7 +64,9 @@ def test_a_file_of_unknown_use_makes_every_step_due(file):
 
 
 def test_every_path_of_a_part_exists():
-    assert [path for part in uses.PARTS for path in part if not (ROOT / path).exists()] == []
+    assert [
+        path for part in (*uses.PARTS, uses.COMMON, uses.UNUSED) for path in part if not (ROOT / path).exists()
+    ] == []
 
 
 def test_every_file_with_slow_tests_is_in_a_step():
@@ -83,7 +87,7 @@ def test_tests_name_the_pages_that_they_read():
 
 def test_the_tests_of_a_step_import_no_part_that_it_leaves_out():
     imports = re.compile(r"^ *(?:from|import) ([\w.]+)", re.MULTILINE)
-    parts = [path for part in (*OPTIONAL, uses.BENCHMARKS, uses.DATABASE) for path in part]
+    parts = [path for part in uses.PARTS for path in part]
     left_out = set()
     for name, files in uses_by_step().items():
         for module in files.modules:
@@ -95,6 +99,30 @@ def test_the_tests_of_a_step_import_no_part_that_it_leaves_out():
 def test_only_steps_that_prepare_or_come_first_use_every_file():
     lanes = {lane for lane, steps in STEPS.items() for step in steps if step.parts is None}
     assert lanes == {Lane.SET_UP, Lane.FIRST}
+
+
+CALLED_FILES = """
+import inspect, sys
+from chaos import cli
+
+def note(frame, event, argument):
+    code = frame.f_code
+    if event == "call" and code.co_flags & inspect.CO_OPTIMIZED and not code.co_name.startswith("<"):
+        files.add(code.co_filename)
+
+files = set()
+sys.setprofile(note)
+assert cli.run(["run", "az-power-off", "--runtime=simulated", "--dry"]) == 0
+sys.setprofile(None)
+print(*files, sep="\\n")
+"""
+
+
+def test_planning_a_game_day_on_our_database_calls_only_files_that_its_steps_use():
+    lines = subprocess.check_output([sys.executable, "-c", CALLED_FILES], cwd=ROOT, text=True).splitlines()
+    called = [line.removeprefix(f"{ROOT}/") for line in lines if line.startswith(f"{ROOT}/")]
+    assert "chaos/commands/run.py" in called
+    assert [file for file in called if file not in uses_by_step()["playbooks-local"]] == []
 
 
 ENTRANCES = {
@@ -110,10 +138,10 @@ ENTRANCES = {
     "chaos.commands.journey",
     "chaos.commands.operating.environment",
     "chaos.commands.plan",
+    "chaos.commands.repeat",
     "chaos.commands.run",
     "chaos.commands.schema",
     "chaos.commands.watching.dashboard",
-    "chaos.search.schedules",
     "cluster.gameday.commands.explore",
     "cluster.gameday.commands.plants",
     "cluster.gameday.commands.scenario",
@@ -121,12 +149,12 @@ ENTRANCES = {
     "cluster.gameday.plugin",
     "loadgen.custom.plugin",
 }
-"""They turn to a part only when the command line or a file asks for it."""
+"""They call into a part only when the command line or a file asks for it, or else into ``uses.COMMON``."""
 
 
 def test_nothing_else_imports_a_part_that_steps_leave_out():
     graph = grimp.build_graph("blackstart", "canaries", "chaos", "cluster", "loadgen", "reports", cache_dir=None)
-    packages = [path.replace("/", ".") for part in OPTIONAL for path in part]
+    packages = [path.replace("/", ".") for path in OPTIONAL]
     inside = set(packages).union(*map(graph.find_descendants, packages))
     importers = set().union(*map(graph.find_modules_that_directly_import, inside))
     assert importers - inside == ENTRANCES

@@ -38,8 +38,9 @@ COMMON = (
 UNUSED = (
     *("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "reports/rundir/README.md"),
     *(".ci/job.py", ".ci/passes.py", ".ci/runner.py", ".ci/steps.py", ".ci/uses.py"),
+    "tests/helpers/plugins/busy_host.py",  # it acts only on tests that have failed, so no pass rests on it
 )
-"""Only ``lint`` and ``test`` read them, which use every file."""
+"""They make only ``lint`` and ``test`` due, which use every file."""
 
 TEST_IMPORT = re.compile(r"\btests((?:\.\w+)+)(?: import (\([^)]*\)|.*))?")
 TEST_PATH = re.compile(r"\btests/(?!plants)[\w/.]*\w")

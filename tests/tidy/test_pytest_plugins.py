@@ -16,6 +16,8 @@ from tests.helpers.plugins.busy_host import BUSY_SENTENCE, is_spoiled_by_the_hos
 
 SLOW = Claim("recovery.writes", "untested", "writes paused", excused=(Excuse.BUSY_HOST.of("a pause"),))
 LOW_LOAD = Claim("load:offered", "untested", "the load stayed below its floor")
+UNSTEADY = Claim("steady-state", "untested", "there was no steady state to begin with")
+NOT_INJECTED = Claim("fault:cut", "untested", "the fault 'cut' was never injected")
 CRASH = Claim("platform", "untested", "a thread crashed")
 LOSS = Claim("durability", "refuted", "a write was lost")
 OF_AN_AUDIT = Claim("pause:db", "untested", "routes stayed slow afterwards, but the host was busy")
@@ -32,13 +34,15 @@ def stored(word, *claims, why=()):
         (stored("invalid", SLOW), True),
         (stored("invalid", OF_AN_AUDIT, LEFT_OUT), True),
         (stored("invalid", LOW_LOAD, why=[BUSY_SENTENCE]), True),
+        (stored("invalid", UNSTEADY, NOT_INJECTED, why=[BUSY_SENTENCE]), True),
+        (stored("invalid", LOW_LOAD, NOT_INJECTED, why=[BUSY_SENTENCE]), False),
         (stored("invalid", LOW_LOAD), False),
         (stored("invalid", SLOW, CRASH, why=[BUSY_SENTENCE]), False),
         (stored("invalid", why=[BUSY_SENTENCE]), False),
         (stored("failed", SLOW, LOSS, why=[BUSY_SENTENCE]), False),
         ("{}", False),
     ],
-    ids=["excused", "audit", "low load", "quiet host", "crash", "no claims", "failed", "no result"],
+    ids=["excused", "audit", "low load", "unsteady", "no fault", "quiet host", "crash", "no claims", "failed", "no result"],
 )
 def test_only_an_invalid_result_whose_every_gap_the_host_explains_is_deferred(verdict, is_deferred):
     assert is_spoiled_by_the_host(json.loads(verdict)) == is_deferred

@@ -54,6 +54,8 @@ def is_spoiled_by_the_host(result):
     if result.get("verdict") != "invalid" or not gaps:
         return False
     was_busy = BUSY_SENTENCE in str(result.get("why"))
+    if "steady-state" in [gap["id"] for gap in gaps]:
+        gaps = [gap for gap in gaps if not gap["text"].endswith("was never injected")]  # the run has ended before
     return all(blames_the_host(gap) or (was_busy and gap["id"].startswith(NEED_PROCESSORS)) for gap in gaps)
 
 

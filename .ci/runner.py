@@ -22,8 +22,7 @@ from steps import PHASES, PYTEST, STEPS, Lane, Step
 
 ROOT = Path(__file__).resolve().parents[1]
 BUDGET_MINUTES = 70
-SLOWER = 2
-"""A landing starts a due step only if it would end within the budget on a machine that is this many times slower."""
+"""A landing starts a due step only if it is expected to end by then, at the pace of the steps so far."""
 DEADLINE_MINUTES = 85
 """A landing stops what still runs by then: the CI service would end it at 90 minutes, without a table. The time beyond
 the budget is for cold caches, and for steps that hang."""
@@ -111,7 +110,18 @@ class Run:
         if step.always or not self._is_landing:
             return ""
         needed = step.minutes + self._minutes_of_rivals(lane) + self._minutes_alone_before(lane, step)
-        return "no time left" if self.minutes + SLOWER * needed > BUDGET_MINUTES else ""
+        return "no time left" if self.minutes + self._slowness() * needed > BUDGET_MINUTES else ""
+
+    def _slowness(self) -> float:
+        """How many times longer than expected the steps have taken on this machine; at least 1.
+
+        The set-up's time depends on caches, and the background's on what runs beside it.
+        """
+        timed = [steps for lane, steps in self._lanes.items() if lane not in (Lane.SET_UP, Lane.BACKGROUND)]
+        ended = [step for steps in timed for step in steps if self.results[step.name].seconds]
+        expected_s = 60 * sum(step.minutes for step in ended)
+        taken_s = sum(self.results[step.name].seconds for step in ended)
+        return max(1, taken_s / expected_s) if expected_s else 1
 
     def _minutes_of_rivals(self, lane: Lane) -> float:
         """At worst, the background gets no processor until the steps beside it have ended. Their times then add up."""

@@ -59,34 +59,34 @@ def slow(arguments: str, markers: str = "slow") -> str:
 
 STEPS = {
     Lane.SET_UP: [
-        Step("servers", 1, ".ci/servers.sh", always=True),
+        Step("servers", 0.5, ".ci/servers.sh", always=True),
         Step("environment", 3, "make system system-test venv", always=True),
         Step("doctor", 0.1, ".venv/bin/blackstart doctor", always=True),
     ],
     Lane.FIRST: [
         Step("lint", 1, "make lint", always=True),
-        Step("test", 8, "make test", always=True),
+        Step("test", 10, "make test", always=True),
     ],
     Lane.CLUSTERS: [
-        Step("installed", 7, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
-        Step("playbooks-docker", 9, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
-        Step("power-cuts", 7, slow(f"{PLAYBOOKS} -k 'local and (power or blackout or fsync)'"), OUR_DB),
-        Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k 'local and not (power or blackout or fsync)'"), OUR_DB),
-        Step("releases", 13, slow(RELEASES), OUR_DB),
-        Step("game-days", 6, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
-        Step("engines", 3, slow("tests/e2e/engines"), OUR_DB),
+        Step("installed", 9, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
+        Step("playbooks-docker", 10, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
+        Step("power-cuts", 6, slow(f"{PLAYBOOKS} -k 'local and (power or blackout or fsync)'"), OUR_DB),
+        Step("playbooks-local", 15, slow(f"{PLAYBOOKS} -k 'local and not (power or blackout or fsync)'"), OUR_DB),
+        Step("releases", 21, slow(RELEASES), OUR_DB),
+        Step("game-days", 8, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
+        Step("engines", 5, slow("tests/e2e/engines"), OUR_DB),
         Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
-        Step("clients", 2, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
+        Step("clients", 4, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
         Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
     Lane.PROJECTS: [
-        Step("smoke", 4, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
+        Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
         Step(
-            "kubernetes", 14, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (DATABASE, *COMPOSE, PODS, LIVE_PAGE)
+            "kubernetes", 24, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (DATABASE, *COMPOSE, PODS, LIVE_PAGE)
         ),
-        Step("systems", 8, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION)),
-        Step("audit", 11, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
-        Step("journeys", 5, slow("-n 3 tests/e2e/journeys"), COMPOSE),
+        Step("systems", 15, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION)),
+        Step("audit", 18, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
+        Step("journeys", 11, slow("-n 2 tests/e2e/journeys"), COMPOSE),
         Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
         Step("search", 4, slow("-n 3 tests/e2e/search"), COMPOSE),
         Step("integration", 6, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
@@ -101,7 +101,7 @@ STEPS = {
     ],
     Lane.BACKGROUND: [
         Step("seeds", 3, ".venv/bin/blackstart explore --seeds 100", EXPLORING, always=True),
-        Step("simulations", 7, slow("-n 2 tests/sim"), (*EXPLORING, LIVE_PAGE, BENCHMARKS)),
+        Step("simulations", 12, slow("-n 2 tests/sim"), (*EXPLORING, LIVE_PAGE, BENCHMARKS)),
         Step("playbooks-simulated", 4, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OUR_DB),
         Step("models", 3, slow("-n 2 tests/core tests/unit", "slow and deterministic"), (*PRODUCT, BENCHMARKS)),
         Step("platforms", 2, "tests/scripts/platforms.sh", PRODUCT),

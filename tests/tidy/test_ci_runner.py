@@ -122,8 +122,8 @@ def test_nothing_runs_after_a_set_up_that_failed(repository):
     assert not repository.has_passed
 
 
-def test_a_step_that_would_not_fit_on_a_slower_machine_is_named_and_stays_due(repository, capsys):
-    lanes = {Lane.CLUSTERS: [step("long", minutes=36), step("short", minutes=34)]}
+def test_a_step_that_would_not_fit_is_named_and_stays_due(repository, capsys):
+    lanes = {Lane.CLUSTERS: [step("long", minutes=71), step("short", minutes=69)]}
     assert repository.run(lanes) == ["short"]
     *_, named, header, long, short, total = capsys.readouterr().out.splitlines()
     assert named == "=== due, but not run: .ci/run long"
@@ -134,8 +134,13 @@ def test_a_step_that_would_not_fit_on_a_slower_machine_is_named_and_stays_due(re
     assert repository.run(lanes, is_landing=False) == ["long"]
 
 
+def test_on_a_machine_that_is_twice_as_slow_a_step_needs_twice_its_time(repository):
+    slow = step("slow", "sleep 0.12", minutes=0.001, always=True)
+    assert repository.run({Lane.FIRST: [slow], Lane.CLUSTERS: [step("long", minutes=36)]}) == ["slow"]
+
+
 def test_time_is_kept_for_a_step_that_runs_alone_and_has_waited_longer(repository):
-    lanes = {Lane.CLUSTERS: [step("beside", minutes=20)], Lane.ALONE: [step("alone", minutes=20, parts=(AUDITS,))]}
+    lanes = {Lane.CLUSTERS: [step("beside", minutes=40)], Lane.ALONE: [step("alone", minutes=40, parts=(AUDITS,))]}
     repository.run(lanes, is_landing=False)
     repository.commit(OF_AUDITS)
     repository.commit(OF_DATABASE)
@@ -143,7 +148,7 @@ def test_time_is_kept_for_a_step_that_runs_alone_and_has_waited_longer(repositor
 
 
 def test_time_is_kept_for_the_background_which_may_get_no_processor(repository):
-    lanes = {Lane.BACKGROUND: [step("idle", minutes=20, always=True)], Lane.CLUSTERS: [step("real", minutes=20)]}
+    lanes = {Lane.BACKGROUND: [step("idle", minutes=40, always=True)], Lane.CLUSTERS: [step("real", minutes=40)]}
     assert repository.run(lanes) == ["idle"]
 
 
@@ -209,16 +214,17 @@ def minutes_of(*lanes):
     return sum(step.minutes for lane in lanes for step in STEPS[lane] if step.always)
 
 
-def test_what_always_runs_fits_on_a_slower_machine_with_cold_caches():
-    minutes = minutes_of(Lane.SET_UP, Lane.FIRST, Lane.BACKGROUND) + minutes_of(Lane.CLUSTERS, Lane.PROJECTS)
-    assert runner.SLOWER * minutes + job.COLD_CACHES_MINUTES <= runner.BUDGET_MINUTES
+def test_what_always_runs_fits_on_a_machine_that_is_twice_as_slow_with_cold_caches():
+    side_by_side = max(minutes_of(Lane.CLUSTERS), minutes_of(Lane.PROJECTS)) + minutes_of(Lane.BACKGROUND)
+    minutes = minutes_of(Lane.SET_UP, Lane.FIRST) + side_by_side
+    assert 2 * minutes + job.COLD_CACHES_MINUTES <= runner.BUDGET_MINUTES
 
 
 def test_every_step_fits_into_a_landing_when_it_is_its_turn():
     longest_in_background = max(step.minutes for step in STEPS[Lane.BACKGROUND])
     for lane, steps in STEPS.items():
         for step in steps:
-            needed = runner.SLOWER * (step.minutes + longest_in_background)
+            needed = step.minutes + longest_in_background
             assert minutes_of(Lane.SET_UP, Lane.FIRST, lane) + needed <= runner.BUDGET_MINUTES, step.name
 
 

@@ -21,6 +21,7 @@ NOT_INJECTED = Claim("fault:cut", "untested", "the fault 'cut' was never injecte
 CRASH = Claim("platform", "untested", "a thread crashed")
 LOSS = Claim("durability", "refuted", "a write was lost")
 OF_AN_AUDIT = Claim("pause:db", "untested", "routes stayed slow afterwards, but the host was busy")
+EXPECTED = Claim("load:db", "untested", "the load does not reach db")
 LEFT_OUT = Claim("other-experiments", "untested", "--only leaves out 4", excluded=True)
 
 
@@ -32,19 +33,32 @@ def stored(word, *claims, why=()):
     ("verdict", "is_deferred"),
     [
         (stored("invalid", SLOW), True),
-        (stored("invalid", OF_AN_AUDIT, LEFT_OUT), True),
+        (stored("invalid", EXPECTED, OF_AN_AUDIT, LEFT_OUT), True),
+        (stored("invalid", EXPECTED, LEFT_OUT), False),
         (stored("invalid", LOW_LOAD, why=[BUSY_SENTENCE]), True),
         (stored("invalid", UNSTEADY, NOT_INJECTED, why=[BUSY_SENTENCE]), True),
-        (stored("invalid", LOW_LOAD, NOT_INJECTED, why=[BUSY_SENTENCE]), False),
+        (stored("invalid", NOT_INJECTED, why=[BUSY_SENTENCE]), False),
         (stored("invalid", LOW_LOAD), False),
         (stored("invalid", SLOW, CRASH, why=[BUSY_SENTENCE]), False),
         (stored("invalid", why=[BUSY_SENTENCE]), False),
         (stored("failed", SLOW, LOSS, why=[BUSY_SENTENCE]), False),
         ("{}", False),
     ],
-    ids=["excused", "audit", "low load", "unsteady", "no fault", "quiet host", "crash", "no claims", "failed", "no result"],
+    ids=[
+        "excused",
+        "audit",
+        "quiet audit",
+        "low load",
+        "unsteady",
+        "no fault",
+        "quiet host",
+        "crash",
+        "no claims",
+        "failed",
+        "no result",
+    ],
 )
-def test_only_an_invalid_result_whose_every_gap_the_host_explains_is_deferred(verdict, is_deferred):
+def test_only_an_invalid_result_with_a_gap_that_the_host_has_caused_is_deferred(verdict, is_deferred):
     assert is_spoiled_by_the_host(json.loads(verdict)) == is_deferred
 
 

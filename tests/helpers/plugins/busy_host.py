@@ -16,6 +16,8 @@ RESULTS = ("verdict.json", "audit.json", "search.json")
 BUSY_SENTENCE = "may have suffered from the host"
 NEED_PROCESSORS = ("load:", "steady-state")
 """Claims that a busy host leaves untested without their saying so: the load falls behind, or its requests time out."""
+OWN_FAILURES = ("platform", "timeline")
+"""Gaps that show a defect of Blackstart, whatever the host did."""
 
 
 @pytest.hookimpl(wrapper=True)
@@ -49,19 +51,20 @@ def gaps_of(result):
 
 
 def is_spoiled_by_the_host(result):
-    """Whether the result is invalid, and the host explains every one of its gaps."""
+    """Whether the result is invalid, and the host has caused one of its gaps.
+
+    One is enough: it brings others along, such as faults that were never injected, and the test may expect some.
+    """
     gaps = gaps_of(result)
-    if result.get("verdict") != "invalid" or not gaps:
+    if result.get("verdict") != "invalid" or any(gap["id"] in OWN_FAILURES for gap in gaps):
         return False
     was_busy = BUSY_SENTENCE in str(result.get("why"))
-    if "steady-state" in [gap["id"] for gap in gaps]:
-        gaps = [gap for gap in gaps if not gap["text"].endswith("was never injected")]  # the run has ended before
-    return all(blames_the_host(gap) or (was_busy and gap["id"].startswith(NEED_PROCESSORS)) for gap in gaps)
+    return any(blames_the_host(gap) or (was_busy and gap["id"].startswith(NEED_PROCESSORS)) for gap in gaps)
 
 
 def blames_the_host(claim):
     excuses = [excused["excuse"] for excused in claim.get("excused", ())]
     if Excuse.BUSY_HOST.of("").excuse in excuses:
         return True
-    # The words of an audit, whose gaps carry no excuse.
+    # The words of an audit, whose gaps may carry no excuse.
     return any(words in claim["text"] for words in ("host was busy", "busy host", "kept the processors busy"))

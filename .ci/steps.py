@@ -22,7 +22,7 @@ class Lane(Enum):
     BACKGROUND = auto()
     """Deterministic work, at idle priority."""
     ALONE = auto()
-    """They judge slowness, which a busy host would excuse."""
+    """They judge slowness, which a busy host would excuse, or need the whole machine."""
 
 
 PHASES = ([Lane.SET_UP], [Lane.FIRST], [Lane.CLUSTERS, Lane.PROJECTS, Lane.BACKGROUND], [Lane.ALONE])
@@ -77,7 +77,6 @@ STEPS = {
         Step("engines", 5, slow("tests/e2e/engines"), OUR_DB),
         Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
         Step("clients", 4, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
-        Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
     Lane.PROJECTS: [
         Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
@@ -88,8 +87,8 @@ STEPS = {
         Step("audit", 18, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
         Step("journeys", 11, slow("-n 2 tests/e2e/journeys"), COMPOSE),
         Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
-        Step("search", 4, slow("-n 3 tests/e2e/search"), COMPOSE),
-        Step("integration", 6, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
+        Step("search", 6, slow("-n 3 tests/e2e/search"), COMPOSE),
+        Step("integration", 14, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
         Step("playbooks-embedded", 8, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
         Step(
             "slow-units",
@@ -109,5 +108,6 @@ STEPS = {
     ],
     Lane.ALONE: [
         Step("audit-shop", 7, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
+        Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
 }

@@ -170,19 +170,26 @@ class Analysis:
 
     @property
     def unchecked_writes(self) -> str:
-        """Why the journeys' writes could not be judged; empty if they were, or if what stays broken explains it."""
+        """Why the load's acknowledged writes could not be judged; empty if they were, or if it makes none.
+
+        A finding does not change that, even one that explains it: the user may accept the finding.
+        """
         journey = self.seen.journey
-        if journey is None or journey.result != "unknown" or any(suspect.lasting for suspect in self.suspects):
-            return ""
-        return f"the journey's writes could not be checked: {journey.why}"
+        if self.experiment.writes and not (self.seen.writes or journey):
+            return "the acknowledged writes could not be checked"
+        if journey is not None and journey.result == "unknown":
+            return f"the journey's writes could not be checked: {journey.why}"
+        return ""
+
+    @property
+    def stays_broken(self) -> bool:
+        return any(suspect.lasting for suspect in self.suspects)
 
     def _missing_evidence(self) -> str:
         if any(suspect.conclusive or suspect.lasting for suspect in self.suspects):
             return ""
         if self._slow_return:
             return f"{self._slow_return}, but the host was busy"
-        if self.experiment.writes and not (self.seen.writes or self.seen.journey):
-            return "the acknowledged writes could not be checked"
         if why := self.unchecked_writes:
             return why
         routes = self._routes.values()
@@ -368,7 +375,7 @@ class Analysis:
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all services were healthy and no request failed; None if that never came."""
-        if self.trouble or any(suspect.lasting for suspect in self.suspects):
+        if self.trouble or self.stays_broken:
             return None
         recovered_s = max(self.seen.healing_s, self.seen.healthy_s)
         for route in self._routes.values():

@@ -11,7 +11,7 @@ from chaos.audit.analysis import LASTING, Analysis, Suspect
 from chaos.audit.model import Layout
 from chaos.audit.routes import Observation
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import Record, records_of, too_few_writes, unchecked_writes
+from chaos.audit.sightings import Record, records_of, too_few_writes, unchecked_writes, without_a_list
 from reports.audit.result import Audit, Finding, Outcome, Untested
 
 
@@ -36,7 +36,7 @@ class Findings:
         for play in usable:
             outcome.excused += play.excused
             self._result.untested += [gap for gap in play.untested if gap not in self._result.untested]
-        if why := unchecked_writes(plays) or too_few_writes(plays):
+        if why := unchecked_writes(plays) or without_a_list(plays) or too_few_writes(plays):
             gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}", blocks=True)
             self._result.untested.append(gap)
         new = []

@@ -81,11 +81,18 @@ class Findings:
     def known(self, suspect: Suspect, experiment: Experiment) -> Finding | None:
         """The finding that a suspect is already. Restarting everything repeats what restarting one has shown."""
         for finding in self._result.findings:
+            if not self._may_include(finding, experiment.name):
+                continue
             if finding.id == suspect.id:
                 return finding
             if experiment.fault == "restart-all" and _covers(finding, suspect.kind, suspect.affected):
                 return finding
         return None
+
+    def _may_include(self, finding: Finding, experiment: str) -> bool:
+        """An accepted finding must not take in what an experiment shows for which it is not accepted."""
+        is_accepted = self._result.accepts(finding.id, finding.experiments)
+        return not is_accepted or self._result.accepts(finding.id, [experiment])
 
     def stays_broken_after(self, experiment: Experiment) -> bool:
         """Whether the project has already failed to recover from a fault of the services that this one strikes."""
@@ -115,6 +122,8 @@ class Findings:
         self._explain(finding, play)
         # On another copy, the restart of everything may have ended first.
         for earlier in list(self._result.findings):
+            if not self._may_include(finding, "restart-all"):
+                break
             if earlier.experiments == ["restart-all"] and _covers(finding, earlier.kind, earlier.affected):
                 self._result.findings.remove(earlier)
                 finding.experiments += earlier.experiments

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.model import Layout, Link, Store
 from chaos.audit.series import Experiment
-from reports.audit.result import Untested
+from reports.audit.result import Untested, as_label
 
 STACK_FRAME = re.compile(r'^\s+(File ".+", line \d+|at .+:\d+)', re.MULTILINE)
 """Of Python, Node.js or Java. Some programs, such as Celery's worker, crash with the exit code 0."""
@@ -29,8 +29,7 @@ class Gap(NamedTuple):
 
     def as_untested(self, only: Sequence[str]) -> Untested:
         """It keeps the audit from passing, unless it is excused or ``--only`` leaves out its experiments."""
-        # The file for --accept gives these characters a meaning.
-        label = "untested:" + re.sub(r"[\s,;#]+", "-", self.what)
+        label = as_label(f"untested:{self.what}")
         if self.excuse is not None:
             return Untested(label, self.why, excused=(self.excuse,))
         if self.is_optional:

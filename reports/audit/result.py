@@ -244,6 +244,8 @@ class Audit(msgspec.Struct, kw_only=True):
     """Those that decide what the load is."""
     seconds: float = 0.0
     copies: int = 1
+    beyond_budget: int = 0
+    """How many experiments ``--budget`` has left out."""
     log: str = ""
     """If the copy did not work: the lines of its logs that say why, and below, the run that has shown it."""
     run: str = ""
@@ -295,7 +297,11 @@ class Audit(msgspec.Struct, kw_only=True):
     def conclude(self, stop: Stop | None = None) -> None:
         """Decide the verdict. ``stop`` says why the series ended early."""
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
-        setting = f"in {counted(len(self.experiments) + len(self.alerts), 'experiment')} on {scope}"
+        played = len(self.experiments) + len(self.alerts)
+        experiments = counted(played + self.beyond_budget, "experiment")
+        if self.beyond_budget:
+            experiments = f"{played} of {experiments}"
+        setting = f"in {experiments} on {scope}"
         if stop is not None:
             setting += f", before the audit was {stop.word}"
         decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)

@@ -8,6 +8,7 @@ from statistics import mode
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
+from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.model import Layout, Traffic
 from chaos.audit.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
 from chaos.audit.series import RECREATE, SILENT, Experiment
@@ -211,7 +212,7 @@ class Analysis:
         for name, how in self.seen.vanished.items():
             owner = "the project" if name == "all" else name
             what = f"After 'compose down' and 'up', {owner} has lost its data: {how}."
-            self.suspects.append(Suspect(f"ephemeral:{name}", what, (name,)))
+            self._suspect_loss(Suspect(f"ephemeral:{name}", what, (name,)), name)
         for label, why in self.seen.doubts.items():
             self.untested.append(Untested(f"untested:{label}", f"when {title}: {why}", blocks=True))
 
@@ -223,7 +224,18 @@ class Analysis:
         if store is not None and store.cache:
             self.excused.append(Excuse.CACHE.of(f"when {self.experiment.title}, {writes.summary}"))
         else:
-            self.suspects.append(Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)))
+            self._suspect_loss(
+                Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)), name
+            )
+
+    def _suspect_loss(self, suspect: Suspect, name: str) -> None:
+        """Data of the audit's own is gone from a service. That matters only if the service is to keep data."""
+        store = self._layout.store_of(name)
+        if store is None or not store.may_be_a_cache:
+            self.suspects.append(suspect)
+            return
+        why = f"{name} may be a cache or a store; label it {CACHE_LABEL}=true or false. {suspect.what}"
+        self.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
 
     def _judge_journey(self) -> None:
         journey = self.seen.journey

@@ -133,6 +133,8 @@ class Auditor:
         # Another finding is no reason to stop, since the user may accept it.
         if any(suspect.kind == "loss" for suspect in latest.suspects):
             return False
+        if latest.seen.writes is not None and latest.seen.writes.lost:
+            return False  # seen, although it is no suspect
         if unsafe_settings(experiment, self._layout):
             return len(plays) < CUTS_MAX
         return self._is_under_journeys(experiment) and len(plays) < CUTS_UNDER_JOURNEYS

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -11,11 +10,11 @@ from typing import NamedTuple
 
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
-from loadgen.journey.file import JourneyFile, Lookup
-from loadgen.journey.session import Listener, Names, Session, SessionLost, SharedLogin
-from loadgen.journey.site import Failed, Site
+from loadgen.journey.file import Journey, JourneyFile, Lookup
+from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
+from loadgen.journey.site import Failed, NotLookedUp, Site
 from loadgen.journey.templates import Value
-from loadgen.workloads.journey import Terms, Written, has_several_writes, ids_of, values_in
+from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several_writes, ids_of, values_in
 
 PAGES_MAX = 10_000
 ABSENT = (404, 410)
@@ -46,7 +45,7 @@ class JourneyClient(Client):
     "your order was saved".
     """
 
-    functions = ("write", "read", "list", "delete")
+    functions = ("write", "look-up", "read", "list", "delete")
 
     def __init__(
         self,
@@ -80,6 +79,8 @@ class JourneyClient(Client):
         writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
         if operation.function == "write":
             return _write(writer, names)
+        if operation.function == "look-up":
+            return _look_up(reader, names)
         if operation.function == "delete":
             writer.sign_in()
             writer.play(writer.journey.delete, names)
@@ -92,16 +93,39 @@ class JourneyClient(Client):
 
 def _write(session: Session, names: Names) -> Names:
     journey = session.journey
-    preparing = list(itertools.takewhile(lambda request: request.method == "GET", journey.write[:-1]))
+    parts = journey.parts_of_write()
     try:
         session.sign_in()
-        session.play(preparing, names)
+        session.play(parts.preparing, names)
     except SessionLost:
         session.sign_in()
-        session.play(preparing, names)
+        session.play(parts.preparing, names)
     # The rest is never repeated: behind a proxy that retries, even a refusal may follow work that was done.
-    session.play(journey.write[len(preparing) :], names, redirect_succeeds=False)
-    return {name: names[name] for name in sorted(journey.kept_names())}
+    session.play(parts.changing, names, redirect_succeeds=False)
+    try:
+        session.play(parts.finding, names, redirect_succeeds=False)
+    except Failed as error:
+        details = _details(journey, names)
+        if not journey.kept_names() <= details.keys():
+            details[NOT_LOOKED_UP] = 1
+        raise NotLookedUp(str(error), details) from None
+    return _details(journey, names)
+
+
+def _details(journey: Journey, names: Names) -> Names:
+    """What is recorded of a write."""
+    recorded = journey.kept_names() | journey.names_to_find_by()
+    return {name: names[name] for name in sorted(recorded & names.keys())}
+
+
+def _look_up(session: Session, names: Names) -> Names | None:
+    """A write's details, from its finding requests again. None if they succeed, and do not show it."""
+    session.sign_in()
+    try:
+        session.play(session.journey.parts_of_write().finding, names, redirect_succeeds=False)
+    except NotCaptured:
+        return None
+    return _details(session.journey, names)
 
 
 def _look(session: Session, operation: Invocation, names: Names) -> Counter[str]:

@@ -23,6 +23,9 @@ PAUSES_S = (1.0, 5.0)
 PROGRESS_S = 15.0
 CROWDING_WRITES = 20
 """If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
+WITNESSES = 50
+"""So many writes that are there must be found by a request, before it is believed that another is missing."""
+NO_ID = "its id could not be looked up"
 
 T = TypeVar("T")
 Sightings = dict[str, bool | None]
@@ -67,7 +70,10 @@ class FinalReads:
         """By value, a miss that is recorded only once the read is known to have worked."""
 
     def run(self) -> None:
-        self._await(self.acknowledged)
+        self._await([written for written in self.acknowledged if not written.lacks_details])
+        if without_id := [written for written in self.acknowledged if written.lacks_details]:
+            self._await_background_work()
+            self._look_up(without_id)
         if self._held_back:
             self._settle_misses()
         if self._terms.listed:
@@ -149,6 +155,49 @@ class FinalReads:
             self._ledger.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
             return None
 
+    def _look_up(self, writes: Sequence[Written]) -> None:
+        """Look again for the ids that could not be looked up after these writes, and read those that have one now."""
+
+        def look_up(visitor: Visitor, written: Written) -> Written:
+            """With its id, if a read of that shows it: a request for the newest row gives another write's."""
+            found = visitor.look_up(written)
+            if found is not None and found.value in visitor.look("read", found, found.value):
+                return found
+            return written
+
+        began_ns = boot_ns()
+        results = self._for_each(writes, look_up, "looking up")
+        completed = {value: written for value, written in results.items() if written and not written.lacks_details}
+        self._writes = [completed.get(written.value, written) for written in self._writes]
+        self._await(list(completed.values()))
+        missing = [written for written in writes if written.value not in completed]
+        is_reliable = bool(missing) and self._looks_up_all_others()
+        for written in missing:
+            if is_reliable and results[written.value] is not None:
+                self.sightings[written.value] = False
+                self._ledger.looked("read", written.value, began_ns, Completion("ok", 0))
+            else:
+                self.sightings[written.value] = None
+                self._ledger.looked("read", written.value, began_ns, Completion("fail", error=NO_ID))
+
+    def _looks_up_all_others(self) -> bool:
+        """Whether the requests that find a write's id find that of a new write, and those of old ones that are there.
+
+        They may also show only some of the values, or only a message that belongs to the writer's session.
+        """
+        try:
+            new = self._visitors.queue[-1].write(self._terms)
+        except Failed:
+            return False
+        self._writes.append(new)
+        self._await([new])
+        present = [written for written in self._writes if self.sightings.get(written.value)]
+        if len(present) < 2:
+            return False
+        witnesses = [*present[:: 1 + len(present) // WITNESSES], new]
+        found = self._for_each(witnesses, lambda visitor, written: visitor.look_up(written), "looking up")
+        return all(found[written.value] == written for written in witnesses)
+
     def _settle_misses(self) -> None:
         """Record the misses that were held back, after new writes have shown that the read works."""
         is_shared = "read" in self._terms.shared
@@ -189,7 +238,8 @@ class FinalReads:
             time.sleep(PAUSES_S[0])
 
     def _can_list(self, written: Written) -> bool:
-        return written.acknowledged_s is not None or not self._terms.list_needs_details
+        has_details = written.acknowledged_s is not None and not written.lacks_details
+        return has_details or not self._terms.list_needs_details
 
     def _list(self, writes: Sequence[Written]) -> list[Written]:
         """Record how many items show each write. Returns those for which that has failed."""

@@ -33,6 +33,10 @@ class SessionLost(Failed):
     """The application asks for a login."""
 
 
+class NotCaptured(Failed):
+    """A request has succeeded, but its response lacks a value."""
+
+
 class SharedLogin:
     """What the latest login has given, for all sessions that only read. Applications limit logins, some to 20 a day."""
 
@@ -174,7 +178,7 @@ class Session:
     def _required(self, name: str, value: Value | None) -> Value:
         # In a path these three would name another resource, perhaps the whole collection.
         if value is None or value in ("", ".", ".."):
-            raise Failed(f"the response has no '{name}' to capture")
+            raise NotCaptured(f"the response has no '{name}' to capture")
         if len(str(value)) > CAPTURED_CHARACTERS_MAX:
             raise Failed(f"the captured '{name}' is longer than {CAPTURED_CHARACTERS_MAX:,} characters")
         return value

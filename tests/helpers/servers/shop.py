@@ -101,6 +101,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.headers.get("Authorization", "").removeprefix("Bearer ") not in shop.sessions:
             return 401, {}
         rows = [{"id": number, "note": note} for number, note in shop.orders.items()]
+        if path == "/all":
+            return 200, rows
         if path == "/latest":
             return 200, rows[-PAGE:]
         if self.command == "POST":

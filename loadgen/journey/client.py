@@ -14,6 +14,7 @@ from loadgen.journey.file import Journey, JourneyFile, Lookup
 from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
 from loadgen.journey.site import Failed, NotLookedUp, Site
 from loadgen.journey.templates import Value
+from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several_writes, ids_of, values_in
 
 PAGES_MAX = 10_000
@@ -54,8 +55,11 @@ class JourneyClient(Client):
         captured: Captured,
         listener: Listener = lambda *_: None,
         logins: Mapping[str, SharedLogin] | None = None,
+        usual: Mapping[str, UsualAnswer] | None = None,
     ) -> None:
-        """``logins`` has, by source, the one that the clients of a process share for reading."""
+        """By source, ``logins`` has the one that the clients of a process share for reading, and ``usual`` the answer
+        that has acknowledged the writes of the proof."""
+        self._usual = usual or {}
         self._writers: dict[str, Session] = {}
         self._readers: dict[str, Session] = {}
         for source, file in files.items():
@@ -78,7 +82,7 @@ class JourneyClient(Client):
             names[name] = re.sub(written.value, operation.key, captured, flags=re.I) if is_affected else captured
         writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
         if operation.function == "write":
-            return _write(writer, names)
+            return _write(writer, names, self._usual.get(written.terms.source))
         if operation.function == "look-up":
             return _look_up(reader, names)
         if operation.function == "delete":
@@ -91,7 +95,7 @@ class JourneyClient(Client):
             return _look(reader, operation, names)
 
 
-def _write(session: Session, names: Names) -> Names:
+def _write(session: Session, names: Names, usual: UsualAnswer | None) -> Names:
     journey = session.journey
     parts = journey.parts_of_write()
     try:
@@ -101,7 +105,10 @@ def _write(session: Session, names: Names) -> Names:
         session.sign_in()
         session.play(parts.preparing, names)
     # The rest is never repeated: behind a proxy that retries, even a refusal may follow work that was done.
-    session.play(parts.changing, names, redirect_succeeds=False)
+    *_, answer = session.play(parts.changing, names, redirect_succeeds=False)
+    # With a 'body', the journey itself says what acknowledges a write.
+    if usual is not None and parts.changing[-1].body is None and (why := usual.deviation(answer)):
+        raise Failed(f"{parts.changing[-1].label}: {why}")
     try:
         session.play(parts.finding, names, redirect_succeeds=False)
     except Failed as error:

@@ -103,8 +103,9 @@ class Session:
         except Failed as error:
             raise type(error)(f"login: {error}") from None
 
-    def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> None:
+    def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> list[Answer]:
         """Send requests in turn, and add what they capture to ``names``. Raises :class:`Failed`."""
+        answers = []
         for request in requests:
             try:
                 answer = self.send(request, names)
@@ -114,6 +115,8 @@ class Session:
             except (Failed, Unreadable) as error:
                 kind = type(error) if isinstance(error, Failed) else Failed
                 raise kind(f"{request.label}: {error}") from None
+            answers.append(answer)
+        return answers
 
     def send(self, request: Request, names: Names, url: str = "") -> Answer:
         """Send a request, or the same to another ``url``. Only a GET follows redirects, and only within the host."""

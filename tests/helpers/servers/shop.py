@@ -129,6 +129,8 @@ class Handler(BaseHTTPRequestHandler):
             return 303, "", {"Location": f"https://shop.invalid/start?next={path}"}
         if self.command == "POST":
             number = shop.save(form["note"])
+            if number is False:
+                return 303, "", {"Location": "/new"}
             return 303, "", {"Location": f"/orders/{number}", "Set-Cookie": f"saved={form['note']}"}
         if path == "/new":
             return self.form("<input name=note>")

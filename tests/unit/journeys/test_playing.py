@@ -405,3 +405,11 @@ def test_a_page_that_gives_the_ids_of_only_the_latest_proves_no_loss(begin, shop
     day.write(4)
     assert day.check()[0] == "unknown"
     assert "its id could not be looked up" in day.result.why
+
+
+def test_a_form_that_redirects_back_to_itself_has_acknowledged_nothing(begin, shop):
+    day = begin(FORMS)
+    shop.save = lambda note: False
+    with pytest.raises(Failed, match=r"POST /new: HTTP 303 to another page than /orders/\*"):
+        day.write()
+    assert (day.check()[0], day.result.looked_at) == ("ok", 2)

@@ -182,7 +182,7 @@ def _find(pages: Iterator[_Page], wanted: str) -> Counter[str]:
 
 
 def _count(pages: Iterator[_Page]) -> Counter[str]:
-    """How many items show each value. One whose copies cannot be counted is left out, and so stays untested."""
+    """How many items show each value. One whose copies cannot be counted has the count 0, and so stays untested."""
     counts: Counter[str] = Counter()
     doubtful: set[str] = set()
     has_groups = False
@@ -195,7 +195,10 @@ def _count(pages: Iterator[_Page]) -> Counter[str]:
             doubtful |= values_in(item.text)
     if has_groups:  # the items are whole groups of rows, within which copies go unseen
         doubtful.update(counts)
-    return Counter({value: copies for value, copies in counts.items() if copies > 1 or value not in doubtful})
+    for value in doubtful:
+        if counts[value] == 1:
+            counts[value] = 0
+    return counts
 
 
 def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item]]:

@@ -107,23 +107,14 @@ class Visitor:
 
     def read(self, written: Written, value: str = "") -> bool:
         """Whether the read for a write shows its value, or another ``value``."""
-        return self._recorded("read", written, value or written.value) > 0
-
-    def count(self, written: Written) -> int:
-        """How many items of the list show a write."""
-        return self._recorded("list", written, written.value)
-
-    def _recorded(self, function: str, written: Written, value: str) -> int:
-        began_ns = boot_ns()
+        value, began_ns = value or written.value, boot_ns()
         try:
-            copies = self.look(function, written, value).get(value, 0)
+            is_shown = self.look("read", written, value).get(value, 0) > 0
         except Failed as error:
-            self.ledger.looked(function, value, began_ns, Completion("fail", error=str(error)))
+            self.ledger.looked("read", value, began_ns, Completion("fail", error=str(error)))
             raise
-        if function == "read":
-            copies = min(copies, 1)
-        self.ledger.looked(function, value, began_ns, Completion("ok", copies))
-        return copies
+        self.ledger.looked("read", value, began_ns, Completion("ok", int(is_shown)))
+        return is_shown
 
     def look(self, function: str, written: Written, value: str) -> Mapping[str, int]:
         """Read or list without a record in the ledger. With an empty ``value``, a read goes through all pages."""

@@ -391,10 +391,10 @@ def test_an_id_that_could_not_be_looked_up_at_once_is_looked_up_at_the_end(begin
 
 def test_the_id_of_the_newest_row_is_not_taken_for_that_of_an_earlier_write(begin, shop):
     day = begin(re.sub(r"pattern: '.*'", 'json: "[-1].id"', LOOKED_UP))
-    shop.after_request = lambda: setattr(shop, "status", 503)
+    shop.save = lambda note: setattr(shop, "status", 503) or shop.store(note)
     with pytest.raises(Failed, match="GET /api/all: HTTP 503"):
         day.write()
-    shop.after_request, shop.status = lambda: None, 0
+    shop.save, shop.status = shop.store, 0
     day.write()
     assert day.check()[0] == "unknown"
 
@@ -413,3 +413,32 @@ def test_a_form_that_redirects_back_to_itself_has_acknowledged_nothing(begin, sh
     with pytest.raises(Failed, match=r"POST /new: HTTP 303 to another page than /orders/\*"):
         day.write()
     assert (day.check()[0], day.result.looked_at) == ("ok", 2)
+
+
+@pytest.fixture
+def exact_order(monkeypatch):
+    monkeypatch.setattr("loadgen.journey.list_gaps.SAME_TIME_S", 0.0)
+
+
+def test_a_loss_behind_a_cache_is_found_by_the_list_that_shows_older_and_newer_writes(begin, shop, exact_order):
+    day = begin()
+    lost = day.write()
+    day.write()
+    shop.cache = dict(shop.orders)
+    del shop.orders[lost.details["id"]]
+    assert day.check() == ("failed", {"lost": 1})
+    assert [finding["value"] for finding in day.result.findings] == [lost.value]
+
+
+def test_a_list_that_shows_only_some_writes_in_between_neither_passes_nor_fails(begin, exact_order):
+    day = begin(API.replace("/api/orders, items: results", '/api/odd, items: "@"'))
+    day.write(4)
+    assert day.check()[0] == "unknown"
+    assert "between others that it has" in day.result.why
+
+
+def test_a_write_that_the_list_shows_but_cannot_count_is_not_lacking(begin, shop, exact_order):
+    day = begin(API.replace("items: results", "items: 'results[].note'"))
+    shop.store(day.write().value)
+    day.write()
+    assert day.check() == ("ok", {"not-listed": 1})

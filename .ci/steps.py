@@ -89,10 +89,10 @@ STEPS = {
         Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
         Step("search", 6, slow("-n 3 tests/e2e/search"), COMPOSE),
         Step("integration", 14, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
-        Step("playbooks-embedded", 8, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
+        Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
         Step(
             "slow-units",
-            5,
+            7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
             (*PRODUCT, BENCHMARKS),
         ),
@@ -101,10 +101,10 @@ STEPS = {
     Lane.BACKGROUND: [
         Step("seeds", 3, ".venv/bin/blackstart explore --seeds 100", EXPLORING, always=True),
         Step("simulations", 12, slow("-n 2 tests/sim"), (*EXPLORING, LIVE_PAGE, BENCHMARKS)),
-        Step("playbooks-simulated", 4, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OUR_DB),
-        Step("models", 3, slow("-n 2 tests/core tests/unit", "slow and deterministic"), (*PRODUCT, BENCHMARKS)),
+        Step("playbooks-simulated", 5, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OUR_DB),
+        Step("models", 6, slow("-n 2 tests/core tests/unit", "slow and deterministic"), (*PRODUCT, BENCHMARKS)),
         Step("platforms", 2, "tests/scripts/platforms.sh", PRODUCT),
-        Step("newest-python", 3, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
+        Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
     ],
     Lane.ALONE: [
         Step("audit-shop", 7, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),

@@ -8,6 +8,7 @@ from statistics import mode
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
+from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.model import Layout, Traffic
 from chaos.audit.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
 from chaos.audit.series import RECREATE, SILENT, Experiment
@@ -170,19 +171,26 @@ class Analysis:
 
     @property
     def unchecked_writes(self) -> str:
-        """Why the journeys' writes could not be judged; empty if they were, or if what stays broken explains it."""
+        """Why the load's acknowledged writes could not be judged; empty if they were, or if it makes none.
+
+        A finding does not change that, even one that explains it: the user may accept the finding.
+        """
         journey = self.seen.journey
-        if journey is None or journey.result != "unknown" or any(suspect.lasting for suspect in self.suspects):
-            return ""
-        return f"the journey's writes could not be checked: {journey.why}"
+        if self.experiment.writes and not (self.seen.writes or journey):
+            return "the acknowledged writes could not be checked"
+        if journey is not None and journey.result == "unknown":
+            return f"the journey's writes could not be checked: {journey.why}"
+        return ""
+
+    @property
+    def stays_broken(self) -> bool:
+        return any(suspect.lasting for suspect in self.suspects)
 
     def _missing_evidence(self) -> str:
         if any(suspect.conclusive or suspect.lasting for suspect in self.suspects):
             return ""
         if self._slow_return:
             return f"{self._slow_return}, but the host was busy"
-        if self.experiment.writes and not (self.seen.writes or self.seen.journey):
-            return "the acknowledged writes could not be checked"
         if why := self.unchecked_writes:
             return why
         routes = self._routes.values()
@@ -204,7 +212,7 @@ class Analysis:
         for name, how in self.seen.vanished.items():
             owner = "the project" if name == "all" else name
             what = f"After 'compose down' and 'up', {owner} has lost its data: {how}."
-            self.suspects.append(Suspect(f"ephemeral:{name}", what, (name,)))
+            self._suspect_loss(Suspect(f"ephemeral:{name}", what, (name,)), name)
         for label, why in self.seen.doubts.items():
             self.untested.append(Untested(f"untested:{label}", f"when {title}: {why}", blocks=True))
 
@@ -216,7 +224,18 @@ class Analysis:
         if store is not None and store.cache:
             self.excused.append(Excuse.CACHE.of(f"when {self.experiment.title}, {writes.summary}"))
         else:
-            self.suspects.append(Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)))
+            self._suspect_loss(
+                Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)), name
+            )
+
+    def _suspect_loss(self, suspect: Suspect, name: str) -> None:
+        """Data of the audit's own is gone from a service. That matters only if the service is to keep data."""
+        store = self._layout.store_of(name)
+        if store is None or not store.may_be_a_cache:
+            self.suspects.append(suspect)
+            return
+        why = f"{name} may be a cache or a store; label it {CACHE_LABEL}=true or false. {suspect.what}"
+        self.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
 
     def _judge_journey(self) -> None:
         journey = self.seen.journey
@@ -368,7 +387,7 @@ class Analysis:
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all services were healthy and no request failed; None if that never came."""
-        if self.trouble or any(suspect.lasting for suspect in self.suspects):
+        if self.trouble or self.stays_broken:
             return None
         recovered_s = max(self.seen.healing_s, self.seen.healthy_s)
         for route in self._routes.values():

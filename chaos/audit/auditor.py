@@ -17,7 +17,7 @@ from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import FACTS, Record, records_of, too_few_writes, unchecked_writes
+from chaos.audit.sightings import FACTS, Record, records_of, too_few_writes, unchecked_writes, without_a_list
 from chaos.audit.turns import Turns
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -77,14 +77,14 @@ class Auditor:
                     plays[-1].untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
                     break
                 plays += self._cut_again(experiment)
-            if self._turns.has_time() and (why := too_few_writes(plays)):
+            if self._may_show_more(plays) and not without_a_list(plays) and (why := too_few_writes(plays)):
                 self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
                 plays += self._play(experiment._replace(longer_s=LONGER_FAULT_S), self._first_wait_s(experiment))
             while self._turns.has_time() and (unsettled := self._unsettled(plays)):
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
                 plays += self._replay(plays, [record.best.suspect for record in unsettled])
-            if self._turns.has_time() and (why := unchecked_writes(plays)):
+            if self._may_show_more(plays) and (why := unchecked_writes(plays)):
                 self._runner.sandbox.say(f"playing {experiment.name} again: {why}")
                 self._damaged = True  # as after a limit on logins
                 plays += self._play(experiment, self._first_wait_s(experiment))
@@ -120,11 +120,21 @@ class Auditor:
                 self._runner.restart()
                 self._damaged = self._unverified = False
 
+    def _may_show_more(self, plays: Sequence[Analysis]) -> bool:
+        """Whether another play could close a gap. A project that stays broken would leave the same one."""
+        lasting = [record for record in records_of(plays) if record.best.suspect.lasting and record.is_finding()]
+        return self._turns.has_time() and not lasting
+
     def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
         latest = plays[-1]
         experiment = latest.experiment
-        if latest.trouble or latest.suspects or self._loss_of(experiment) is not None:
+        if latest.trouble or latest.unchecked_writes or self._loss_of(experiment) is not None:
             return False
+        # Another finding is no reason to stop, since the user may accept it.
+        if any(suspect.kind == "loss" for suspect in latest.suspects):
+            return False
+        if latest.seen.writes is not None and latest.seen.writes.lost:
+            return False  # seen, although it is no suspect
         if unsafe_settings(experiment, self._layout):
             return len(plays) < CUTS_MAX
         return self._is_under_journeys(experiment) and len(plays) < CUTS_UNDER_JOURNEYS

@@ -1,9 +1,13 @@
-"""The target file for a search of a Compose project that has none. Pure."""
+"""The target file for a search of a Compose project that has none, and what it cannot test. Pure."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from blackstart.claims import Claim
 from blackstart.errors import InputError
 from chaos.audit import playbooks
+from chaos.audit.gaps import Gap
 from chaos.audit.model import Layout, role_of
 from chaos.audit.series import series
 
@@ -27,3 +31,9 @@ def target_file_for(layout: Layout, timeout_s: float) -> str:
         explore["load"] = {"rate": layout.write_rate, "users": 10}
     document = playbooks.target_file(experiment, layout, timeout_s) | {"explore": explore}
     return f"compose: ${{{playbooks.PROJECT_VARIABLE}}}\n{playbooks.as_yaml(document)}"
+
+
+def gaps_of_a_search(gaps: Sequence[Gap]) -> list[Claim]:
+    """Those of an audit's gaps that also keep a search from testing what it promises."""
+    untested = [gap.as_untested(only=(*PROMISED, "power-off")) for gap in gaps]
+    return [gap.as_claim() for gap in untested if gap.blocks]

@@ -11,7 +11,7 @@ from chaos.audit.analysis import LASTING, Analysis, Suspect
 from chaos.audit.model import Layout
 from chaos.audit.routes import Observation
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import Record, records_of, too_few_writes, unchecked_writes
+from chaos.audit.sightings import Record, records_of, too_few_writes, unchecked_writes, without_a_list
 from reports.audit.result import Audit, Finding, Outcome, Untested
 
 
@@ -36,7 +36,7 @@ class Findings:
         for play in usable:
             outcome.excused += play.excused
             self._result.untested += [gap for gap in play.untested if gap not in self._result.untested]
-        if why := unchecked_writes(plays) or too_few_writes(plays):
+        if why := unchecked_writes(plays) or without_a_list(plays) or too_few_writes(plays):
             gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}", blocks=True)
             self._result.untested.append(gap)
         new = []
@@ -81,11 +81,18 @@ class Findings:
     def known(self, suspect: Suspect, experiment: Experiment) -> Finding | None:
         """The finding that a suspect is already. Restarting everything repeats what restarting one has shown."""
         for finding in self._result.findings:
+            if not self._may_include(finding, experiment.name):
+                continue
             if finding.id == suspect.id:
                 return finding
             if experiment.fault == "restart-all" and _covers(finding, suspect.kind, suspect.affected):
                 return finding
         return None
+
+    def _may_include(self, finding: Finding, experiment: str) -> bool:
+        """An accepted finding must not take in what an experiment shows for which it is not accepted."""
+        is_accepted = self._result.accepts(finding.id, finding.experiments)
+        return not is_accepted or self._result.accepts(finding.id, [experiment])
 
     def stays_broken_after(self, experiment: Experiment) -> bool:
         """Whether the project has already failed to recover from a fault of the services that this one strikes."""
@@ -115,6 +122,8 @@ class Findings:
         self._explain(finding, play)
         # On another copy, the restart of everything may have ended first.
         for earlier in list(self._result.findings):
+            if not self._may_include(finding, "restart-all"):
+                break
             if earlier.experiments == ["restart-all"] and _covers(finding, earlier.kind, earlier.affected):
                 self._result.findings.remove(earlier)
                 finding.experiments += earlier.experiments

@@ -1,4 +1,4 @@
-"""What the series of experiments cannot test on a project, as far as discovery shows it. Pure."""
+"""What the series of experiments cannot test on a project, as far as discovery and the budget show it. Pure."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from typing import NamedTuple
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.model import Layout, Link, Store
 from chaos.audit.series import Experiment
-from reports.audit.result import Untested
+from reports.audit.result import Untested, as_label
+from reports.phrases import counted, shortened
 
+NAMED_MAX = 30
 STACK_FRAME = re.compile(r'^\s+(File ".+", line \d+|at .+:\d+)', re.MULTILINE)
 """Of Python, Node.js or Java. Some programs, such as Celery's worker, crash with the exit code 0."""
 
@@ -29,8 +31,7 @@ class Gap(NamedTuple):
 
     def as_untested(self, only: Sequence[str]) -> Untested:
         """It keeps the audit from passing, unless it is excused or ``--only`` leaves out its experiments."""
-        # The file for --accept gives these characters a meaning.
-        label = "untested:" + re.sub(r"[\s,;#]+", "-", self.what)
+        label = as_label(f"untested:{self.what}")
         if self.excuse is not None:
             return Untested(label, self.why, excused=(self.excuse,))
         if self.is_optional:
@@ -118,6 +119,18 @@ def of_workers(name: str, why: str) -> Gap:
 
 def of_database(name: str, path: str, why: str) -> Gap:
     return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", _on_volume(name))
+
+
+def of_budget(left: Sequence[Experiment], layout: Layout) -> Iterator[Untested]:
+    """What ``--budget`` has left out. The user has asked for that, but not for a pass that says nothing of data."""
+    if not left:
+        return
+    names = shortened([experiment.name for experiment in left], NAMED_MAX)
+    yield Untested("untested:budget", f"--budget leaves out {counted(len(left), 'experiment')}: {names}")
+    for experiment in left:
+        if experiment.looks_for_lost_data(layout):
+            why = f"--budget has ended before {experiment.name} looked for lost data; raise it"
+            yield Untested(as_label(f"untested:{experiment.name}"), why, blocks=True)
 
 
 def of_monitoring(gap: Gap) -> Gap:

@@ -37,6 +37,8 @@ class Store:
     is_queue: bool = False
     purpose: str = ""
     """What a server that is often a cache counts as, and why: ``a queue, because it receives BRPOP``."""
+    may_be_a_cache: bool = False
+    """It does not count as one, but what it loses is only a gap."""
 
 
 @dataclass(frozen=True)

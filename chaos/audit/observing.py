@@ -22,7 +22,7 @@ from reports.checkers.journey import NAME as JOURNEY
 from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
 from reports.rundir import CheckResult, Event, Verdict
-from reports.rundir.history import REQUEST
+from reports.rundir.history import QUERY, REQUEST
 from reports.rundir.host import HostSample
 
 CROWDED_SHARE, CROWDED_SAMPLES = 0.9, 3
@@ -79,9 +79,12 @@ def _add_times_of_faults(seen: Observation, events: Sequence[Event]) -> None:
 
 
 def writes_between(start_s: float, end_s: float, history: History, journeys: Iterable[str]) -> dict[str, int]:
-    """How many writes each journey began in that time."""
+    """How many writes each journey began in that time that a list has then shown. Only those can show a duplicate: the
+    others failed before their commit, or cannot be counted."""
+    lists = (one for one in history.operations if one.op == QUERY and one.outcome == "ok")
+    listed = {one.key for one in lists if one.observed != "0"}
     operations = (one for one in history.operations if start_s <= (one.invoked_ns - history.start_ns) / 1e9 < end_s)
-    counts = Counter(written.terms.source for written in writes_in(operations))
+    counts = Counter(written.terms.source for written in writes_in(operations) if written.value in listed)
     return {journey: counts[journey] for journey in journeys}
 
 

@@ -21,7 +21,7 @@ from chaos.audit import playbooks, sockets
 from chaos.audit.aftermath import Aftermath
 from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.files import databases_in
-from chaos.audit.data.integrity import Unchecked, damage_in
+from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
 from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.recreation import Recreation
 from chaos.audit.data.volumes import DATABASES_MAX
@@ -187,14 +187,19 @@ class Runner:
             worker, queue = min(idle)
             return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
         self._log_files = LogFiles(self.sandbox, self.layout)
+        # What the check finds before the fault, it cannot blame on the fault.
         databases = self._databases_struck_by(experiment)
+        before = self._integrity_of(databases, experiment.service)
         if experiment == RECREATE:
             seen = Recreation(self.sandbox, self.layout, self._waves).play()
         else:
             seen = self._play_game_day(experiment, recovery_s, after_s)
         seen.is_first = is_first
         if not seen.trouble:
-            self._check_databases(experiment, databases, seen)
+            after = self._integrity_of(before.intact, experiment.service)
+            seen.intact, seen.corrupt = after.intact, after.damaged
+            if doubts := before.doubts() + after.unchecked:
+                seen.doubts[f"corrupt:{experiment.service}"] = doubts[0]
         return seen
 
     def add_log_files(self, seen: Observation) -> None:
@@ -277,16 +282,12 @@ class Runner:
         found = databases_in(self.sandbox, running[experiment.service][0])
         return sorted(file.path for file in found if file.place == disk.path)[:DATABASES_MAX]
 
-    def _check_databases(self, experiment: Experiment, databases: Sequence[str], seen: Observation) -> None:
-        for path in databases:
-            container = self.sandbox.containers()[experiment.service][0]["Id"]
-            try:
-                if damage := damage_in(self.sandbox.api, container, path):
-                    seen.corrupt[path] = self.sandbox.project.redact(damage)
-                else:
-                    seen.intact.append(path)
-            except Unchecked as why:
-                seen.doubts[f"corrupt:{experiment.service}"] = f"the integrity of {path} cannot be checked: {why}"
+    def _integrity_of(self, databases: Sequence[str], service: str) -> Integrity:
+        def damage_of(path: str) -> str:
+            container = self.sandbox.containers()[service][0]["Id"]
+            return self.sandbox.project.redact(damage_in(self.sandbox.api, container, path))
+
+        return integrity_of(databases, damage_of)
 
     def _write_files(self, experiment: Experiment, recovery_s: float, after_s: float) -> tuple[Path, Path]:
         playbook, targets = self.files(experiment)

@@ -87,6 +87,12 @@ class Experiment(NamedTuple):
         disks = layout.services[self.service].disks()
         return next((disk for disk in disks if self.volume in ("", disk.path)), None)
 
+    def looks_for_lost_data(self, layout: Layout) -> bool:
+        """Whether it is the one that counts what a store or volume loses. A cache may lose its data."""
+        store = layout.store_of(self.service)
+        is_cache = store is not None and store.cache
+        return self.fault == "power-off" and self.writes and not is_cache
+
     def uses_client(self, layout: Layout) -> bool:
         """Whether its load is a store's client."""
         return self.writes and not self.volume and layout.has_client(self.service)
@@ -154,7 +160,7 @@ def _rank(experiment: Experiment, layout: Layout) -> tuple[int, bool]:
     kind = experiment.fault
     if experiment.alerts:
         kind = "alerts"
-    elif kind == "power-off" and experiment.writes and not (store and store.cache):
+    elif experiment.looks_for_lost_data(layout):
         kind = "lost writes"
     elif kind == "pause" and not is_called:
         kind = "pause of a caller"

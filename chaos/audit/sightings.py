@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.analysis import Analysis, Suspect
+from reports.checkers.journey import UNLISTED
 from reports.phrases import counted
 
 REPLAYS_MAX = 2
@@ -78,25 +79,36 @@ def records_of(plays: Sequence[Analysis]) -> list[Record]:
 
 
 def unchecked_writes(plays: Sequence[Analysis]) -> str:
-    """Why none of the plays that have shown something else could judge the journeys' writes; empty if one could."""
+    """Why none of the plays that have shown something else could judge the load's writes; empty if one could."""
     reasons = [play.unchecked_writes for play in plays if not play.trouble]
     return reasons[-1] if reasons and all(reasons) else ""
 
 
-def too_few_writes(plays: Sequence[Analysis]) -> str:
-    """Why lost responses may have hit only reads, which is enough to confirm the fault; empty if that is unlikely."""
+def without_a_list(plays: Sequence[Analysis]) -> str:
+    """Why lost responses could not have shown a duplicate, however many writes there were; empty if they could."""
     if plays[0].experiment.fault != "response-lost":
         return ""
-    found = [record.best.suspect for record in records_of(plays) if record.is_finding()]
-    # More writes would show the same duplicate, or nothing in an application that stays broken.
-    if any(suspect.kind == "duplicate" or suspect.lasting for suspect in found):
+    checks = [play.seen.journey for play in plays if play.seen.journey and not play.trouble]
+    judged = [check for check in checks if check.looked_at and check.result != "unknown"]
+    if judged and all(check.counts.get(UNLISTED) == check.looked_at for check in judged):
+        return "no write was tested for duplicates; give the journey a 'list' that shows its writes"
+    return ""
+
+
+def too_few_writes(plays: Sequence[Analysis]) -> str:
+    """Why lost responses may have hit only reads, or only writes that had not committed yet. Either is enough to
+    confirm the fault. Empty if that is unlikely."""
+    if plays[0].experiment.fault != "response-lost":
         return ""
     exposed: Counter[str] = Counter()
     for play in plays:
         if not (play.trouble or play.unchecked_writes):
             exposed.update(play.seen.exposed_writes)
+    found = [record.best.suspect.kind for record in records_of(plays) if record.is_finding()]
+    if len(exposed) == 1 and "duplicate" in found:
+        return ""  # more writes of that journey would show the same
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
-            sent = f"{journey} sent {counted(writes, 'write')} during the fault"
-            return f"{sent}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
+            shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
+            return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
     return ""

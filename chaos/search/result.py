@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 import msgspec
 
@@ -123,13 +124,15 @@ class Result(msgspec.Struct, kw_only=True):
     violation: Violation | None = None
     claims: list[Claim] = []
 
-    def conclude(self, survives: Sequence[str], stop: Stop | None) -> None:
-        """Decide the verdict. Of the faults in ``survives``, it names those that no schedule has played."""
+    def conclude(self, survives: Sequence[str], stop: Stop | None, gaps: Sequence[Claim] = ()) -> None:
+        """Decide the verdict. Each fault in ``survives`` must have been played; ``gaps`` are known beforehand."""
         setting = f"in {counted(self.coverage.schedules, 'random schedule')}"
-        decision = decide(self._claims(survives), "The system", setting, stop=stop)
+        is_stopped = stop is not None
+        claims = [*self._claims(survives, is_stopped), *(replace(gap, stopped=is_stopped) for gap in gaps)]
+        decision = decide(claims, "The system", setting, stop=stop)
         self.verdict, self.why, self.claims = decision.word, decision.sentence, decision.claims
 
-    def _claims(self, survives: Sequence[str]) -> Iterator[Claim]:
+    def _claims(self, survives: Sequence[str], is_stopped: bool) -> Iterator[Claim]:
         coverage = self.coverage
         if self.violation is not None:
             yield Claim(self.violation.kind, "refuted", self.violation.first_why or self.violation.why, evidence=1)
@@ -142,7 +145,8 @@ class Result(msgspec.Struct, kw_only=True):
             yield Claim("promises", "held", f"it kept its promises through {met}", coverage.fault_count)
         for kind in dict.fromkeys(survives):
             if kind not in coverage.faults:
-                yield Claim(as_id(f"fault:{kind}"), "untested", "no schedule has played it", excluded=True)
+                why = f"no schedule has played {kind}, which it promises to survive"
+                yield Claim(as_id(f"fault:{kind}"), "untested", why, stopped=is_stopped)
         for kind, what in coverage.never_played():
             if kind in coverage.faults:
                 yield Claim(as_id(f"fault:{kind} of {what}"), "untested", "it was always left out", excluded=True)

@@ -109,7 +109,8 @@ class Redis(StoreClient):
         unsafe = tuple(
             f"{name}={found[name]}" for name, value in self.safe_values.items() if found.get(name, value) != value
         )
-        evicts = "allkeys" in found.get("maxmemory-policy", "")
+        has_limit = found.get("maxmemory", "0") != "0"  # without one, the policy never applies
+        evicts = has_limit and "allkeys" in found.get("maxmemory-policy", "")
         return Persistence(found.get("dir", ""), unsafe, evicts)
 
     def usage(self) -> Usage:
@@ -124,7 +125,7 @@ class Redis(StoreClient):
             structure_commands=tuple(sorted(map(str.upper, received & STRUCTURING))),
             lasting_keys=sum(database["keys"] for database in databases) - expiring,
             expiring_keys=expiring + self.connection.info("stats")["expired_keys"],
-            has_sessions=bool(self.connection.scan(match="*[Ss]ess[:i]*", count=1000)[1]),
+            has_sessions=bool(self.connection.scan(match="*[Ss][Ee][Ss][Ss][:Ii]*", count=1000)[1]),
         )
 
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -11,11 +10,12 @@ from typing import NamedTuple
 
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
-from loadgen.journey.file import JourneyFile, Lookup
-from loadgen.journey.session import Listener, Names, Session, SessionLost, SharedLogin
-from loadgen.journey.site import Failed, Site
+from loadgen.journey.file import Journey, JourneyFile, Lookup
+from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
+from loadgen.journey.site import Failed, NotLookedUp, Site
 from loadgen.journey.templates import Value
-from loadgen.workloads.journey import Terms, Written, has_several_writes, ids_of, values_in
+from loadgen.journey.usual_answer import UsualAnswer
+from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several_writes, ids_of, values_in
 
 PAGES_MAX = 10_000
 ABSENT = (404, 410)
@@ -46,7 +46,7 @@ class JourneyClient(Client):
     "your order was saved".
     """
 
-    functions = ("write", "read", "list", "delete")
+    functions = ("write", "look-up", "read", "list", "delete")
 
     def __init__(
         self,
@@ -55,8 +55,11 @@ class JourneyClient(Client):
         captured: Captured,
         listener: Listener = lambda *_: None,
         logins: Mapping[str, SharedLogin] | None = None,
+        usual: Mapping[str, UsualAnswer] | None = None,
     ) -> None:
-        """``logins`` has, by source, the one that the clients of a process share for reading."""
+        """By source, ``logins`` has the one that the clients of a process share for reading, and ``usual`` the answer
+        that has acknowledged the writes of the proof."""
+        self._usual = usual or {}
         self._writers: dict[str, Session] = {}
         self._readers: dict[str, Session] = {}
         for source, file in files.items():
@@ -79,7 +82,9 @@ class JourneyClient(Client):
             names[name] = re.sub(written.value, operation.key, captured, flags=re.I) if is_affected else captured
         writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
         if operation.function == "write":
-            return _write(writer, names)
+            return _write(writer, names, self._usual.get(written.terms.source))
+        if operation.function == "look-up":
+            return _look_up(reader, names)
         if operation.function == "delete":
             writer.sign_in()
             writer.play(writer.journey.delete, names)
@@ -90,18 +95,44 @@ class JourneyClient(Client):
             return _look(reader, operation, names)
 
 
-def _write(session: Session, names: Names) -> Names:
+def _write(session: Session, names: Names, usual: UsualAnswer | None) -> Names:
     journey = session.journey
-    preparing = list(itertools.takewhile(lambda request: request.method == "GET", journey.write[:-1]))
+    parts = journey.parts_of_write()
     try:
         session.sign_in()
-        session.play(preparing, names)
+        session.play(parts.preparing, names)
     except SessionLost:
         session.sign_in()
-        session.play(preparing, names)
+        session.play(parts.preparing, names)
     # The rest is never repeated: behind a proxy that retries, even a refusal may follow work that was done.
-    session.play(journey.write[len(preparing) :], names, redirect_succeeds=False)
-    return {name: names[name] for name in sorted(journey.kept_names())}
+    *_, answer = session.play(parts.changing, names, redirect_succeeds=False)
+    # With a 'body', the journey itself says what acknowledges a write.
+    if usual is not None and parts.changing[-1].body is None and (why := usual.deviation(answer)):
+        raise Failed(f"{parts.changing[-1].label}: {why}")
+    try:
+        session.play(parts.finding, names, redirect_succeeds=False)
+    except Failed as error:
+        details = _details(journey, names)
+        if not journey.kept_names() <= details.keys():
+            details[NOT_LOOKED_UP] = 1
+        raise NotLookedUp(str(error), details) from None
+    return _details(journey, names)
+
+
+def _details(journey: Journey, names: Names) -> Names:
+    """What is recorded of a write."""
+    recorded = journey.kept_names() | journey.names_to_find_by()
+    return {name: names[name] for name in sorted(recorded & names.keys())}
+
+
+def _look_up(session: Session, names: Names) -> Names | None:
+    """A write's details, from its finding requests again. None if they succeed, and do not show it."""
+    session.sign_in()
+    try:
+        session.play(session.journey.parts_of_write().finding, names, redirect_succeeds=False)
+    except NotCaptured:
+        return None
+    return _details(session.journey, names)
 
 
 def _look(session: Session, operation: Invocation, names: Names) -> Counter[str]:
@@ -151,7 +182,7 @@ def _find(pages: Iterator[_Page], wanted: str) -> Counter[str]:
 
 
 def _count(pages: Iterator[_Page]) -> Counter[str]:
-    """How many items show each value. One whose copies cannot be counted is left out, and so stays untested."""
+    """How many items show each value. One whose copies cannot be counted has the count 0, and so stays untested."""
     counts: Counter[str] = Counter()
     doubtful: set[str] = set()
     has_groups = False
@@ -164,7 +195,10 @@ def _count(pages: Iterator[_Page]) -> Counter[str]:
             doubtful |= values_in(item.text)
     if has_groups:  # the items are whole groups of rows, within which copies go unseen
         doubtful.update(counts)
-    return Counter({value: copies for value, copies in counts.items() if copies > 1 or value not in doubtful})
+    for value in doubtful:
+        if counts[value] == 1:
+            counts[value] = 0
+    return counts
 
 
 def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item]]:

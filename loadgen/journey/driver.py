@@ -23,14 +23,16 @@ from loadgen.custom import urls
 from loadgen.custom.driver import PATIENCE_S, SWEPT
 from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
+from loadgen.journey.answers import Answer
 from loadgen.journey.client import JourneyClient, terms_of
-from loadgen.journey.file import Journey, JourneyFile
+from loadgen.journey.file import Journey, JourneyFile, Request
 from loadgen.journey.final_reads import FinalReads
 from loadgen.journey.proof import Proof, Unproven, send_setup
 from loadgen.journey.read_back import ReadBack
-from loadgen.journey.session import SharedLogin
+from loadgen.journey.session import Listener, SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
+from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.visitor import Ledger, Visitor
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_ns, wait_out_error
@@ -51,12 +53,27 @@ class Secrets(msgspec.Struct):
     variables: dict[str, str] = {}
     captured: dict[str, dict[str, Value]] = {}
     """By source, what its setup has captured."""
+    usual: dict[str, UsualAnswer] = {}
+    """By source, the answer that has acknowledged the writes of its proof."""
 
 
 class Proved(msgspec.Struct):
     captured: dict[str, dict[str, Value]] = {}
+    usual: dict[str, UsualAnswer] = {}
     setup_failures: list[str] = []
     problem: str = ""
+
+
+class AnswersTo:
+    """Collects the answers to one request."""
+
+    def __init__(self, request: Request) -> None:
+        self.heard: list[Answer] = []
+        self._request = request
+
+    def hear(self, request: Request, answer: Answer) -> None:
+        if request is self._request:
+            self.heard.append(answer)
 
 
 def ledger_of(orders: Orders, writer: str) -> Ledger:
@@ -103,19 +120,22 @@ class JourneyDriver:
     def visitor(self, ledger: Ledger, requests: Recorder | None = None) -> Visitor:
         return Visitor(self._client(), ledger, requests)
 
-    def _client(self) -> JourneyClient:
-        return JourneyClient(self._files, self._site, self._secrets.captured, logins=self._logins)
+    def _client(self, listener: Listener = lambda *_: None) -> JourneyClient:
+        secrets = self._secrets
+        return JourneyClient(self._files, self._site, secrets.captured, listener, self._logins, secrets.usual)
 
     def prove(self) -> Proved:
-        proved = Proved(self._secrets.captured)
+        proved = Proved(self._secrets.captured, self._secrets.usual)
         proofs = []
         with closing(ledger_of(self.orders, "proof")) as ledger:
             for source, file in self._files.items():
                 try:
                     proved.captured[source], failures = send_setup(file, self._site)
                     proved.setup_failures += failures
-                    proofs.append(Proof(self.visitor(ledger), source, file))
+                    answers = AnswersTo(file.journey.parts_of_write().changing[-1])
+                    proofs.append(Proof(Visitor(self._client(answers.hear), ledger), source, file))
                     proofs[-1].run()
+                    proved.usual[source] = UsualAnswer.of(*answers.heard[-2:])
                 except Unproven as why:
                     proved.problem = f"the journey {source} does not prove itself: {why}"
                     break

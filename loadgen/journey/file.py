@@ -196,6 +196,17 @@ class Read(Lookup):
 Requests = Annotated[list[Request], Field(max_length=REQUESTS_MAX)]
 
 
+class WriteParts(NamedTuple):
+    """The requests of a write, by what they do."""
+
+    preparing: Sequence[Request]
+    """They change nothing, as one that fetches a form."""
+    changing: Sequence[Request]
+    """The answer to the last one acknowledges the write."""
+    finding: Sequence[Request]
+    """They look up what was written, as for its id."""
+
+
 class Journey(Block):
     """How to write a unique value to an application, and how to see that it is there."""
 
@@ -204,7 +215,9 @@ class Journey(Block):
     basic_auth: Text | None = Field(default=None, description="USER:PASSWORD, for every request")
     setup: list[SetupStep] = Field(default=[], max_length=REQUESTS_MAX, description="once in a run; commands first")
     login: Requests = Field(default=[], description="for each session, and again when it is lost")
-    write: Requests = Field(min_length=1, description="it is acknowledged if all of them succeed")
+    write: Requests = Field(
+        min_length=1, description="it is acknowledged by the last one that is no GET, or has a body"
+    )
     read: Read = Field(description="it must show the value")
     list_: Lookup | None = Field(default=None, description="it shows a duplicate as a second item")
     delete: Requests = Field(default=[], description="removes a value after the final read")
@@ -214,6 +227,21 @@ class Journey(Block):
         """That of its last request which changes something."""
         changing = [request for request in self.write if request.method != "GET"]
         return (changing or self.write)[-1].label
+
+    def parts_of_write(self) -> WriteParts:
+        changing = [number for number, request in enumerate(self.write) if request.method != "GET"]
+        confirming = [number for number, request in enumerate(self.write) if request.body is not None]
+        if not changing:
+            return WriteParts(self.write[:-1], self.write[-1:], [])
+        start, end = changing[0], max(changing + confirming) + 1
+        return WriteParts(self.write[:start], self.write[start:end], self.write[end:])
+
+    def names_to_find_by(self) -> set[str]:
+        """What the write has captured before its finding requests, and these need."""
+        finding = self.parts_of_write().finding
+        needed = {name for request in finding for name in request.names()}
+        own = {name for request in finding for name in request.capture}
+        return (needed - own) & self.captured_by_write()
 
     def captured_by_write(self) -> set[str]:
         return {name for request in self.write for name in request.capture}

@@ -10,6 +10,7 @@ from queue import LifoQueue
 from typing import NamedTuple, TypeVar
 
 from blackstart.workload import Completion
+from loadgen.journey.list_gaps import lacking_in_between
 from loadgen.journey.read_back import witnessed_read
 from loadgen.journey.site import Failed
 from loadgen.journey.visitor import Visitor
@@ -23,6 +24,10 @@ PAUSES_S = (1.0, 5.0)
 PROGRESS_S = 15.0
 CROWDING_WRITES = 20
 """If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
+WITNESSES = 50
+"""So many writes that are there must be found by a request, before it is believed that another is missing."""
+DISAGREEMENT = "it lacks writes that their reads show, between others that it has; if it has pages, give it 'next'"
+NO_ID = "its id could not be looked up"
 
 T = TypeVar("T")
 Sightings = dict[str, bool | None]
@@ -34,6 +39,16 @@ class ReadFacts(NamedTuple):
 
     began_ns: int
     saw_others: bool
+
+
+class Listing(NamedTuple):
+    """What the list has shown of some writes."""
+
+    began_ns: int
+    answered: list[Written]
+    """Those for which it could be read."""
+    copies: dict[str, int]
+    """Of those that it shows; 0 if they cannot be counted."""
 
 
 class FinalReads:
@@ -67,7 +82,10 @@ class FinalReads:
         """By value, a miss that is recorded only once the read is known to have worked."""
 
     def run(self) -> None:
-        self._await(self.acknowledged)
+        self._await([written for written in self.acknowledged if not written.lacks_details])
+        if without_id := [written for written in self.acknowledged if written.lacks_details]:
+            self._await_background_work()
+            self._look_up(without_id)
         if self._held_back:
             self._settle_misses()
         if self._terms.listed:
@@ -149,22 +167,66 @@ class FinalReads:
             self._ledger.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
             return None
 
+    def _look_up(self, writes: Sequence[Written]) -> None:
+        """Look again for the ids that could not be looked up after these writes, and read those that have one now."""
+
+        def look_up(visitor: Visitor, written: Written) -> Written:
+            """With its id, if a read of that shows it: a request for the newest row gives another write's."""
+            found = visitor.look_up(written)
+            if found is not None and found.value in visitor.look("read", found, found.value):
+                return found
+            return written
+
+        began_ns = boot_ns()
+        results = self._for_each(writes, look_up, "looking up")
+        completed = {value: written for value, written in results.items() if written and not written.lacks_details}
+        self._writes = [completed.get(written.value, written) for written in self._writes]
+        self._await(list(completed.values()))
+        missing = [written for written in writes if written.value not in completed]
+        is_reliable = bool(missing) and self._looks_up_all_others()
+        for written in missing:
+            if is_reliable and results[written.value] is not None:
+                self.sightings[written.value] = False
+                self._ledger.looked("read", written.value, began_ns, Completion("ok", 0))
+            else:
+                self.sightings[written.value] = None
+                self._ledger.looked("read", written.value, began_ns, Completion("fail", error=NO_ID))
+
+    def _looks_up_all_others(self) -> bool:
+        """Whether the requests that find a write's id find that of a new write, and those of old ones that are there.
+
+        They may also show only some of the values, or only a message that belongs to the writer's session.
+        """
+        new = self._write_anew(1)
+        present = [written for written in self._writes if self.sightings.get(written.value)]
+        if not new or len(present) < 2:
+            return False
+        witnesses = [*present[:: 1 + len(present) // WITNESSES], *new]
+        found = self._for_each(witnesses, lambda visitor, written: visitor.look_up(written), "looking up")
+        return all(found[written.value] == written for written in witnesses)
+
     def _settle_misses(self) -> None:
         """Record the misses that were held back, after new writes have shown that the read works."""
         is_shared = "read" in self._terms.shared
         seen_before = set(self._on_shared_page)
         new = []
         if is_shared or self._witness is None:
-            with suppress(Failed):
-                for _ in range(CROWDING_WRITES if is_shared else 1):
-                    new.append(self._visitors.queue[-1].write(self._terms))
-        self._writes += new
-        self._await(new)
+            new = self._write_anew(CROWDING_WRITES if is_shared else 1)
         outcome = Completion("ok", 0)
         if is_shared and (problem := self._why_not_whole(seen_before, new)):
             outcome = Completion("fail", error=problem)
         for value, miss in self._held_back.items():
             self._ledger.looked("read", value, miss.began_ns, outcome)
+
+    def _write_anew(self, count: int) -> list[Written]:
+        """Make new writes, and read them. Returns fewer if one fails."""
+        new = []
+        with suppress(Failed):
+            for _ in range(count):
+                new.append(self._visitors.queue[-1].write(self._terms))
+        self._writes += new
+        self._await(new)
+        return new
 
     def _why_not_whole(self, seen_before: set[str], new: Sequence[Written]) -> str:
         counts = self._look_once("read", self._writes)
@@ -182,29 +244,76 @@ class FinalReads:
             time.sleep(min(left_s, PAUSES_S[0]))
 
     def _count_copies(self) -> None:
-        give_up_s = boot_s() + self._patience_s
         # What was not acknowledged has captured nothing, but its value may be enough to look for it.
-        pending = [written for written in self._writes if self._can_list(written)]
-        while (pending := self._list(pending)) and boot_s() < give_up_s:
-            time.sleep(PAUSES_S[0])
+        writes = [written for written in self._writes if self._can_list(written)]
+        listing = self._list_patiently(writes)
+        readable = [written for written in listing.answered if self.sightings.get(written.value)]
+        if lacking := lacking_in_between(readable, listing.copies):
+            self._settle_disagreement(listing, lacking)
+        else:
+            self._record(listing, listing.answered)
 
     def _can_list(self, written: Written) -> bool:
-        return written.acknowledged_s is not None or not self._terms.list_needs_details
+        has_details = written.acknowledged_s is not None and not written.lacks_details
+        return has_details or not self._terms.list_needs_details
 
-    def _list(self, writes: Sequence[Written]) -> list[Written]:
-        """Record how many items show each write. Returns those for which that has failed."""
+    def _settle_disagreement(self, listing: Listing, lacking: Sequence[Written]) -> None:
+        """The list lacks writes that their own reads show, as a cache would after the store has lost them.
+
+        They are lost if new writes show that the list has room for all. Otherwise nobody can tell.
+        """
+        new = self._write_anew(CROWDING_WRITES)
+        again = self._list_patiently([*listing.answered, *new])
+        expected = {written.value for written in listing.answered if written.value in listing.copies}
+        expected.update(written.value for written in new)
+        if len(new) < CROWDING_WRITES or not expected <= again.copies.keys():
+            self._record(listing, [written for written in listing.answered if listing.copies.get(written.value, 0) > 1])
+            self._ledger.looked("list", lacking[0].value, listing.began_ns, Completion("fail", error=DISAGREEMENT))
+            return
+        self._record(again, again.answered)
+        still_lacking = {written.value for written in again.answered} - again.copies.keys()
+        for written in lacking:
+            if written.value in still_lacking:
+                self.sightings[written.value] = False  # nor is it deleted: its id may be somebody else's by now
+                self._ledger.looked("read", written.value, again.began_ns, Completion("ok", 0))
+
+    def _list_patiently(self, writes: Sequence[Written]) -> Listing:
+        listing = Listing(boot_ns(), [], {})
+        give_up_s = boot_s() + self._patience_s
+        pending = list(writes)
+        while (pending := self._list(pending, listing)) and boot_s() < give_up_s:
+            time.sleep(PAUSES_S[0])
+        return listing
+
+    def _list(self, writes: Sequence[Written], listing: Listing) -> list[Written]:
+        """Add what the list shows of these writes. Returns those for which it has failed."""
         if not writes:
             return []
         if "list" in self._terms.shared:
-            began_ns = boot_ns()
-            counts = self._look_once("list", writes)
-            if counts is None:
-                return list(writes)
-            for written in writes:
-                self._ledger.looked("list", written.value, began_ns, Completion("ok", counts.get(written.value, 0)))
-            return []
-        outcomes = self._for_each(writes, Visitor.count, "listing")
-        return [written for written in writes if outcomes[written.value] is None]
+            pages = dict.fromkeys((written.value for written in writes), self._look_once("list", writes))
+        else:
+            pages = self._for_each(writes, self._list_one, "listing")
+        for written in writes:
+            page = pages[written.value]
+            if page is None:
+                continue
+            listing.answered.append(written)
+            if written.value in page:
+                listing.copies[written.value] = page[written.value]
+        return [written for written in writes if pages[written.value] is None]
+
+    def _list_one(self, visitor: Visitor, written: Written) -> Mapping[str, int]:
+        began_ns = boot_ns()
+        try:
+            return visitor.look("list", written, written.value)
+        except Failed as error:
+            self._ledger.looked("list", written.value, began_ns, Completion("fail", error=str(error)))
+            raise
+
+    def _record(self, listing: Listing, writes: Sequence[Written]) -> None:
+        for written in writes:
+            copies = listing.copies.get(written.value, 0)
+            self._ledger.looked("list", written.value, listing.began_ns, Completion("ok", copies))
 
     def _delete(self) -> None:
         """Only what was just seen: after a loss, its id may belong to something else."""

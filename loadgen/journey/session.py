@@ -33,6 +33,10 @@ class SessionLost(Failed):
     """The application asks for a login."""
 
 
+class NotCaptured(Failed):
+    """A request has succeeded, but its response lacks a value."""
+
+
 class SharedLogin:
     """What the latest login has given, for all sessions that only read. Applications limit logins, some to 20 a day."""
 
@@ -99,8 +103,9 @@ class Session:
         except Failed as error:
             raise type(error)(f"login: {error}") from None
 
-    def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> None:
+    def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> list[Answer]:
         """Send requests in turn, and add what they capture to ``names``. Raises :class:`Failed`."""
+        answers = []
         for request in requests:
             try:
                 answer = self.send(request, names)
@@ -110,6 +115,8 @@ class Session:
             except (Failed, Unreadable) as error:
                 kind = type(error) if isinstance(error, Failed) else Failed
                 raise kind(f"{request.label}: {error}") from None
+            answers.append(answer)
+        return answers
 
     def send(self, request: Request, names: Names, url: str = "") -> Answer:
         """Send a request, or the same to another ``url``. Only a GET follows redirects, and only within the host."""
@@ -174,7 +181,7 @@ class Session:
     def _required(self, name: str, value: Value | None) -> Value:
         # In a path these three would name another resource, perhaps the whole collection.
         if value is None or value in ("", ".", ".."):
-            raise Failed(f"the response has no '{name}' to capture")
+            raise NotCaptured(f"the response has no '{name}' to capture")
         if len(str(value)) > CAPTURED_CHARACTERS_MAX:
             raise Failed(f"the captured '{name}' is longer than {CAPTURED_CHARACTERS_MAX:,} characters")
         return value

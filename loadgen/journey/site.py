@@ -25,6 +25,14 @@ class NotSent(Failed, DidNotHappen):
     """There was no connection."""
 
 
+class NotLookedUp(Failed):
+    """A write was acknowledged, but a later request for its id has failed. ``details`` has what is known of it."""
+
+    def __init__(self, why: str, details: Mapping[str, object]) -> None:
+        super().__init__(why)
+        self.details = details
+
+
 class Outgoing(NamedTuple):
     method: str
     url: str

@@ -15,7 +15,7 @@ from blackstart.client import Client, Invocation
 from blackstart.workload import Completion
 from loadgen.custom.encoding import JsonEncoding
 from loadgen.custom.recorder import OUTSIDE, Recorder
-from loadgen.journey.site import Failed
+from loadgen.journey.site import Failed, NotLookedUp
 from loadgen.workloads.journey import Journeys, Terms, Written
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CHANGE, JOURNEYS, REQUEST, HistoryWriter, Operation
@@ -74,7 +74,7 @@ def writes_in(operations: Iterable[Operation]) -> list[Written]:
             continue
         if operation.value not in known_terms:
             known_terms[operation.value] = msgspec.convert(json.loads(str(operation.value))[1], Terms)
-        written = Written(operation.key, known_terms[operation.value])
+        written = Written(operation.key, known_terms[operation.value], sent_s=operation.invoked_ns / 1e9)
         if operation.outcome == "ok":
             details = json.loads(operation.observed or "{}")
             written = written._replace(details=details, acknowledged_s=operation.ended_ns / 1e9)
@@ -91,10 +91,13 @@ class Visitor:
         self._requests = requests
 
     def write(self, terms: Terms, due_ns: int | None = None, value: str = "") -> Written:
-        written = Written(value or self.ledger.new_value(), terms)
+        written = Written(value or self.ledger.new_value(), terms, sent_s=boot_s())
         number = self.ledger.begin_write(written.value, terms)
         try:
             details = self._perform(Invocation("write", written.value, written), terms.request, due_ns)
+        except NotLookedUp as error:
+            self.ledger.end_write(number, Completion("ok", error.details))
+            raise
         except Failed as error:
             # Even after a refused connection, an earlier request of the write may have had its effect.
             self.ledger.end_write(number, Completion("unknown", error=str(error)))
@@ -104,28 +107,24 @@ class Visitor:
 
     def read(self, written: Written, value: str = "") -> bool:
         """Whether the read for a write shows its value, or another ``value``."""
-        return self._recorded("read", written, value or written.value) > 0
-
-    def count(self, written: Written) -> int:
-        """How many items of the list show a write."""
-        return self._recorded("list", written, written.value)
-
-    def _recorded(self, function: str, written: Written, value: str) -> int:
-        began_ns = boot_ns()
+        value, began_ns = value or written.value, boot_ns()
         try:
-            copies = self.look(function, written, value).get(value, 0)
+            is_shown = self.look("read", written, value).get(value, 0) > 0
         except Failed as error:
-            self.ledger.looked(function, value, began_ns, Completion("fail", error=str(error)))
+            self.ledger.looked("read", value, began_ns, Completion("fail", error=str(error)))
             raise
-        if function == "read":
-            copies = min(copies, 1)
-        self.ledger.looked(function, value, began_ns, Completion("ok", copies))
-        return copies
+        self.ledger.looked("read", value, began_ns, Completion("ok", int(is_shown)))
+        return is_shown
 
     def look(self, function: str, written: Written, value: str) -> Mapping[str, int]:
         """Read or list without a record in the ledger. With an empty ``value``, a read goes through all pages."""
         counts: Mapping[str, int] = self._perform(Invocation(function, value, written), written.terms.read)
         return counts
+
+    def look_up(self, written: Written) -> Written | None:
+        """The write with the details that its finding requests give now; None if they do not show it."""
+        details = self.ledger.workload.perform(self._client, Invocation("look-up", written.value, written))
+        return None if details is None else written._replace(details=details)
 
     def delete(self, written: Written) -> None:
         self.ledger.workload.perform(self._client, Invocation("delete", written.value, written))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Literal
 
@@ -164,6 +165,8 @@ class Finding(msgspec.Struct, kw_only=True):
     log: str = ""
     """The lines of the services' logs that explain it."""
     remedy: str = ""
+    labels: list[str] = []
+    """What accepts it for the experiments that have shown it, and for no others. Set when the audit ends."""
 
     @property
     def evidence(self) -> str:
@@ -173,7 +176,17 @@ class Finding(msgspec.Struct, kw_only=True):
     def as_claim(self) -> Claim:
         service = self.id.split(":")[1]
         clause = _CLAUSES[self.kind].format("all services" if service == "all" else service)
-        return Claim(self.id, "refuted", clause, self.seen)
+        return Claim(self.id, "refuted", clause, self.seen, accepted=self.accepted)
+
+
+def label_of(finding_id: str, experiment: str) -> str:
+    """What accepts a finding in one experiment, whose name has the fault and the caller: ``hang:db@cut:web:db``."""
+    return as_label(f"{finding_id}@{experiment}")
+
+
+def as_label(text: str) -> str:
+    """The text without the characters that have a meaning in the file for ``--accept``."""
+    return re.sub(r"[\s,;#]+", "-", text)
 
 
 def _worst_first(finding: Finding) -> tuple[bool, int, str]:
@@ -231,6 +244,8 @@ class Audit(msgspec.Struct, kw_only=True):
     """Those that decide what the load is."""
     seconds: float = 0.0
     copies: int = 1
+    beyond_budget: int = 0
+    """How many experiments ``--budget`` has left out."""
     log: str = ""
     """If the copy did not work: the lines of its logs that say why, and below, the run that has shown it."""
     run: str = ""
@@ -247,9 +262,17 @@ class Audit(msgspec.Struct, kw_only=True):
     claims: list[Claim] = []
     alerts: list[AlertOutcome] = []
 
+    def accepts(self, finding_id: str, experiments: Iterable[str]) -> bool:
+        """Whether the user accepts a finding: by its id wherever it is seen, or else in each of these experiments."""
+        if finding_id in self.accepted:
+            return True
+        return all(label_of(finding_id, experiment) in self.accepted for experiment in experiments)
+
     def add(self, finding: Finding) -> None:
-        finding.accepted = finding.id in self.accepted
-        self.untested = [it for it in self.untested if it.id != f"untested:{finding.id}"]
+        finding.accepted = self.accepts(finding.id, finding.experiments)
+        # What another experiment has seen once is this finding, unless only some experiments' are accepted.
+        if not finding.accepted or finding.id in self.accepted:
+            self.untested = [it for it in self.untested if it.id != f"untested:{finding.id}"]
         self.findings = sorted([*self.findings, finding], key=_worst_first)
 
     def gaps(self) -> list[Untested]:
@@ -274,12 +297,20 @@ class Audit(msgspec.Struct, kw_only=True):
     def conclude(self, stop: Stop | None = None) -> None:
         """Decide the verdict. ``stop`` says why the series ended early."""
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
-        setting = f"in {counted(len(self.experiments) + len(self.alerts), 'experiment')} on {scope}"
+        played = len(self.experiments) + len(self.alerts)
+        experiments = counted(played + self.beyond_budget, "experiment")
+        if self.beyond_budget:
+            experiments = f"{played} of {experiments}"
+        setting = f"in {experiments} on {scope}"
         if stop is not None:
             setting += f", before the audit was {stop.word}"
         decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
         self.verdict, self.headline, self.claims = decision
         self.exit_code = decision.exit_code
+        for finding in self.findings:
+            finding.labels = [label_of(finding.id, experiment) for experiment in finding.experiments]
+            if finding.id in self.accepted:
+                self.headline += f" Accepting {finding.id} has covered {listed(finding.experiments)}."
 
     def _claims(self, stop: Stop | None) -> Iterator[Claim]:
         yield from (finding.as_claim() for finding in self.findings)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 import tempfile
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaos.audit.data.files import copy_out
 
@@ -17,6 +18,38 @@ ATTEMPTS = 5
 
 class Unchecked(Exception):
     """The check says nothing about the database. The text says why."""
+
+
+class Integrity(NamedTuple):
+    """The results of checking several databases."""
+
+    intact: list[str]
+    damaged: dict[str, str]
+    """What is wrong, by path."""
+    unchecked: list[str]
+    """The reasons, each with its path."""
+
+    def doubts(self) -> list[str]:
+        """Of a check before a fault: why a later one cannot say what the fault has done."""
+        failing = [
+            f"{path} fails the integrity check even before the fault: {why}" for path, why in self.damaged.items()
+        ]
+        return failing + self.unchecked
+
+
+def integrity_of(databases: Iterable[str], damage_of: Callable[[str], str]) -> Integrity:
+    result = Integrity([], {}, [])
+    for path in databases:
+        try:
+            damage = damage_of(path)
+        except Unchecked as why:
+            result.unchecked.append(f"the integrity of {path} cannot be checked: {why}")
+            continue
+        if damage:
+            result.damaged[path] = damage
+        else:
+            result.intact.append(path)
+    return result
 
 
 def damage_in(api: Any, container: str, path: str) -> str:
@@ -40,7 +73,9 @@ def check(database: Path) -> str:
         return "it is empty"
     try:
         with closing(sqlite3.connect(database)) as connection:
-            connection.execute("PRAGMA trusted_schema = OFF")
+            # Without it, SQLite 3.40 takes a schema that uses JSON_VALID for malformed. The schema can call only
+            # built-in functions, and never those with side effects, such as load_extension.
+            connection.execute("PRAGMA trusted_schema = ON")
             (result,) = connection.execute("PRAGMA integrity_check(1)").fetchone()
     except sqlite3.OperationalError as error:  # such as a collation that only the application has
         raise Unchecked(str(error)) from None

@@ -14,6 +14,8 @@ class Purpose(NamedTuple):
     is_cache: bool
     text: str = ""
     """Such as ``a queue, because it receives BRPOP``; empty for a server that is only ever one thing."""
+    is_in_doubt: bool = False
+    """Whether it may be either, so that what it loses is neither a finding nor excused."""
 
 
 def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Persistence, usage: Usage) -> Purpose:
@@ -30,7 +32,7 @@ def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Pe
     if client.is_set_up_to_last(persistence) and not persistence.evicts:
         return _store("it is set up to keep its data")
     if persistence.evicts:
-        return _cache("it evicts any key")
+        return _cache("it evicts any key at its memory limit")
     if "cache" in name.lower() and not usage.structure_commands:
         return _cache("it is called so, and gets only whole values")
     if usage.has_sessions:
@@ -38,7 +40,8 @@ def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Pe
     if usage.lasting_keys:
         return _store(f"it has {counted(usage.lasting_keys, 'key')} without expiry")
     if usage.expiring_keys:
-        return _cache("all its keys expire")
+        # So do a rate limiter's, beside orders that this load has not made; and so do carts, after a month.
+        return Purpose(False, "a cache or a store, because all its keys expire so far", is_in_doubt=True)
     return _store("nothing shows that it is a cache")
 
 

@@ -62,7 +62,9 @@ def with_purpose(sandbox: Sandbox, service: str, store: Store, usage: Usage) -> 
     labels = sandbox.project.services[service].get("labels") or {}
     purpose = purpose_of(service, str(labels.get(CACHE_LABEL, "")), client, store.persistence, usage)
     is_queue = client.is_queue or bool(usage.queue_commands)
-    return replace(store, cache=purpose.is_cache, is_queue=is_queue, purpose=purpose.text)
+    return replace(
+        store, cache=purpose.is_cache, is_queue=is_queue, purpose=purpose.text, may_be_a_cache=purpose.is_in_doubt
+    )
 
 
 class StoreDiscovery:

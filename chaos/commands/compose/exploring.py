@@ -19,10 +19,10 @@ from rich.console import Console
 
 from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import Variables, settings
-from blackstart.claims import EXIT_CODES, Stop
+from blackstart.claims import EXIT_CODES, Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit.environment import CopyEnvironment
-from chaos.audit.exploring import target_file_for
+from chaos.audit.exploring import gaps_of_a_search, target_file_for
 from chaos.audit.runner import NamesNoCopy, targets_on
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.options import TIMEOUT_S, Subject
@@ -73,6 +73,8 @@ class Place(NamedTuple):
     environment: Environment
     path: Path
     targets: file.TargetFile
+    gaps: Sequence[Claim] = ()
+    """What a target file that was written for the project cannot test."""
 
 
 def explore(request: Request) -> int:
@@ -102,7 +104,7 @@ def explore(request: Request) -> int:
             stop = Stop("aborted", str(error))
             _say(f"the search ends: {error}")
         finally:
-            record.conclude(survives, stop)
+            record.conclude(survives, stop, place.gaps)
             record.write(directory)
         # Before the copy is removed, which an impatient user may interrupt.
         _show(record, request, place, directory, results(beside_json=request.as_json))
@@ -159,7 +161,10 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
     subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
     traffic, _ = subject.traffic(None, None, None, request.journeys, None, None)
     path = directory / "targets.yaml"
-    with tempfile.TemporaryDirectory() as scratch, subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, _):
+    with (
+        tempfile.TemporaryDirectory() as scratch,
+        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+    ):
         if not path.exists():
             texts = {**runner.layout.traffic.journeys, path.name: target_file_for(runner.layout, TIMEOUT_S)}
             make_directory(directory)
@@ -167,7 +172,8 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
                 (directory / name).write_text(text, encoding="utf-8")
         subject.say("starting the copy afresh")
         runner.restart()  # as for every later play: discovery has written to it
-        yield Place(CopyEnvironment(runner, path), path, _checked(targets_on("copy", path), path))
+        targets = _checked(targets_on("copy", path), path)
+        yield Place(CopyEnvironment(runner, path), path, targets, gaps_of_a_search(discovery.gaps))
 
 
 def _checked(targets: file.TargetFile, path: Path) -> file.TargetFile:

@@ -9,6 +9,7 @@ from pathlib import Path
 from blackstart._shared.processors import usable_cores
 from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
+from chaos.audit import gaps
 from chaos.audit.auditor import Auditor
 from chaos.audit.copies import Copies, available_bytes, copies_for, queue_of
 from chaos.audit.describing import describe
@@ -23,9 +24,6 @@ from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.terminal import console
 from reports.audit import render
 from reports.audit.result import Audit, Untested
-from reports.phrases import counted, shortened
-
-NAMED_MAX = 30
 
 
 def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result: Audit, limits: Limits) -> None:
@@ -113,6 +111,5 @@ def _play(
         places = {experiment.name: number for number, experiment in enumerate(experiments)}
         result.experiments.sort(key=lambda outcome: places.get(outcome.name.removesuffix(":safe"), 0))
         result.alerts.sort(key=lambda outcome: places[outcome.name])
-    if left := [experiment.name for experiment in queue.left]:
-        why = f"--budget leaves out {counted(len(left), 'experiment')}: {shortened(left, NAMED_MAX)}"
-        result.untested.append(Untested("untested:budget", why))
+    result.untested += gaps.of_budget(queue.left, runner.layout)
+    result.beyond_budget = len(queue.left)

@@ -130,7 +130,7 @@ class JourneyLoad(CustomLoad):
             raise PlatformError(f"the journey could not be tried: {self._said(zone)}")
         proved = msgspec.json.decode(result.read_bytes(), type=Proved)
         result.unlink()  # the setup may have captured a token
-        self._known.captured = proved.captured
+        self._known.captured, self._known.usual = proved.captured, proved.usual
         failures += proved.setup_failures
         if proved.problem:
             raise Deviation("; before that, in its setup: ".join([proved.problem.rstrip("."), *failures[:1]]))

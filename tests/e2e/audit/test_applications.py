@@ -161,6 +161,7 @@ def test_a_budget_names_what_it_leaves(project):
     code, _, result = audit(project, "--budget=10s", web=notes())
     (left,) = [gap["why"] for gap in result["untested"]]
     assert (code, left) == (0, "--budget leaves out 3 experiments: crash:web, restart:web and pause:web")
+    assert "in 1 of 4 experiments" in result["headline"]
 
 
 def test_an_interruption_ends_all_copies_and_keeps_the_report(project):

@@ -49,6 +49,8 @@ def test_sentinel_loses_writes_through_a_failover(project):
 
 def test_a_search_stops_at_ctrl_c_and_goes_on(project):
     blackstart = set_up(project, "postgresql")
+    # One schedule must do: a search passes only if it has played every kind.
+    change(project.folder / "targets.yaml", "[crash, restart, pause, power-off]", "[crash]")
     process = blackstart.start(*SEARCH)
     wait_until(lambda: any("injected" in path.read_text() for path in project.folder.rglob("events.jsonl")), 120)
     process.send_signal(signal.SIGTERM)

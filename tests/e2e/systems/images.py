@@ -46,7 +46,7 @@ def image_from(dockerfile: str, kind: str) -> str:
 def _digest(files: Mapping[str, Path]) -> str:
     digest = hashlib.sha256()
     for name, path in sorted(files.items()):
-        if path.suffix != ".pyc":  # bytecode differs from checkout to checkout
+        if path.suffix != ".pyc" and path.name != "RECORD":  # these differ from checkout to checkout
             digest.update(name.encode())
             digest.update(path.read_bytes())
     return digest.hexdigest()

@@ -39,6 +39,10 @@ def seen(during=OK, after=OK, first=None, **more):
 
 def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None, turns=None):
     """The result of one experiment whose evidence comes from ``play(experiment, recovery_s, after_s)``."""
+    return audit_of_series([experiment], play, accepted, layout, stop, turns)
+
+
+def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, turns=None):
     project = SimpleNamespace(services={name: {} for name in layout.services})
     runner = SimpleNamespace(
         layout=layout,
@@ -54,7 +58,9 @@ def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None, turns=None
     result = Audit(project="shop", accepted=list(accepted))
     describe(result, layout, project)
     with suppress(KeyboardInterrupt) if stop else nullcontext():
-        Auditor(runner, result, 60, lambda finding: None, turns or Turns()).examine(experiment)
+        auditor = Auditor(runner, result, 60, lambda finding: None, turns or Turns())
+        for experiment in experiments:
+            auditor.examine(experiment)
     result.conclude(stop)
     return result
 

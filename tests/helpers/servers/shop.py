@@ -40,6 +40,8 @@ class Shop(ThreadingHTTPServer):
         super().__init__(address, Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.orders = {}
+        self.cache = {}
+        """Orders that a read by id shows, whatever the storage has."""
         self.sessions = set()
         self.requests = []
         self.logins = 0
@@ -101,6 +103,10 @@ class Handler(BaseHTTPRequestHandler):
         if self.headers.get("Authorization", "").removeprefix("Bearer ") not in shop.sessions:
             return 401, {}
         rows = [{"id": number, "note": note} for number, note in shop.orders.items()]
+        if path == "/odd":
+            return 200, rows[::2]
+        if path == "/all":
+            return 200, rows
         if path == "/latest":
             return 200, rows[-PAGE:]
         if self.command == "POST":
@@ -110,6 +116,8 @@ class Handler(BaseHTTPRequestHandler):
             following = f"https://shop.invalid/api/orders?page={page + 1}" if page * PAGE < len(rows) else None
             return 200, {"results": rows[(page - 1) * PAGE : page * PAGE], "next": following, "cursor": page + 1}
         number = int(path.rpartition("/")[2])
+        if self.command == "GET" and number in shop.cache:
+            return 200, {"note": shop.cache[number]}
         if number not in shop.orders:
             return 404, {}
         return 200, {"note": shop.orders.pop(number) if self.command == "DELETE" else shop.orders[number]}
@@ -127,6 +135,8 @@ class Handler(BaseHTTPRequestHandler):
             return 303, "", {"Location": f"https://shop.invalid/start?next={path}"}
         if self.command == "POST":
             number = shop.save(form["note"])
+            if number is False:
+                return 303, "", {"Location": "/new"}
             return 303, "", {"Location": f"/orders/{number}", "Set-Cookie": f"saved={form['note']}"}
         if path == "/new":
             return self.form("<input name=note>")

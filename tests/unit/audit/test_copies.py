@@ -11,9 +11,11 @@ import pytest
 from blackstart.errors import Deviation
 from chaos.audit import copies
 from chaos.audit.copies import Copies, Queue, copies_for
+from chaos.audit.gaps import of_budget
 from chaos.audit.turns import Turns
 from chaos.engine.stop import StopRequest, thread_crashes
 from tests.helpers.blackstart import wait_until
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audited, seen
 
 GIB = 1 << 30
 
@@ -24,6 +26,16 @@ GIB = 1 << 30
 )
 def test_copies_fit_the_processors_the_memory_and_the_work(experiments, cores, memory, free_cores, fitting):
     assert copies_for(experiments, cores, memory, free_cores, 16 * GIB) == fitting
+
+
+@pytest.mark.parametrize(("left", "verdict"), [(CUT_POWER, "invalid"), (CUT_POWER._replace(service="redis"), "passed")])
+def test_a_budget_must_last_until_lost_data_was_looked_for_except_in_a_cache(left, verdict):
+    result = audited(CRASH, seen())
+    result.untested += of_budget([left, PAUSE], LAYOUT)
+    result.beyond_budget = 2
+    result.conclude()
+    assert result.verdict == verdict
+    assert ("in 1 of 3 experiments" in result.headline) == (verdict == "passed")
 
 
 def test_a_budget_keeps_the_order_and_always_allows_one_experiment():

@@ -4,6 +4,7 @@ import os
 import sqlite3
 from contextlib import closing
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -16,6 +17,7 @@ from chaos.audit.data.integrity import Unchecked, check
 from chaos.audit.data.stores import identify
 from chaos.audit.model import Service, Store, Volume
 from chaos.audit.routes import Observation
+from chaos.audit.runner import Runner
 from chaos.audit.series import RECREATE, Experiment, selected, series
 from chaos.machines.agent.targetops.volumes import written_files
 from chaos.systems.external import file
@@ -134,6 +136,34 @@ def test_a_page_that_never_reached_the_disk_fails_the_check(database):
         pages.seek(5 * 4096)
         pages.write(bytes(4096))
     assert check(database)
+
+
+def test_a_json_column_as_django_makes_it_is_no_damage(database):
+    with closing(sqlite3.connect(database, isolation_level=None)) as connection:
+        connection.execute("CREATE TABLE profiles (data text CHECK (JSON_VALID(data) OR data IS NULL))")
+        connection.execute("INSERT INTO profiles VALUES ('{}')")
+    assert check(database) == ""
+
+
+def test_only_a_database_that_was_intact_before_the_fault_is_damaged_by_it(monkeypatch, tmp_path):
+    damage = {"/data/app.db": "", "/data/odd.db": "malformed"}
+
+    def cut_the_power(*_):
+        damage["/data/app.db"] = "page 7 is never used"
+        return Observation()
+
+    project = SimpleNamespace(redact=str)
+    sandbox = SimpleNamespace(sleep=id, api=None, project=project, containers=lambda: {"client": [{"Id": "c"}]})
+    runner = Runner(sandbox, tmp_path, 10)
+    runner.layout = WITH_FILES
+    monkeypatch.setattr("chaos.audit.runner.damage_in", lambda api, container, path: damage[path])
+    for name in ("why_locked", "LogFiles", "Workers"):
+        monkeypatch.setattr(f"chaos.audit.runner.{name}", lambda *_: None)
+    monkeypatch.setattr(runner, "_databases_struck_by", lambda _: list(damage))
+    monkeypatch.setattr(runner, "_play_game_day", cut_the_power)
+    observed = runner.play(POWER_OFF, 10)
+    assert observed.corrupt == {"/data/app.db": "page 7 is never used"}
+    assert "/data/odd.db fails the integrity check even before the fault" in observed.doubts["corrupt:client"]
 
 
 def test_a_collation_of_the_applications_own_is_no_damage(database):

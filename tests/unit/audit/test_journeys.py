@@ -19,7 +19,7 @@ from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
-from tests.helpers.in_process.audits import CRASH, LAYOUT, audit_of, audited, seen
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, LAYOUT, audit_of, audited, seen
 
 HASTY = Service(store=Store("postgres", False, "/pg", {}, persistence=Persistence(unsafe=("synchronous_commit=off",))))
 WRITING = replace(LAYOUT, services=LAYOUT.services | {"db": HASTY}, write_links={("client", "db")})
@@ -52,6 +52,11 @@ def test_writes_that_could_not_be_checked_keep_the_audit_from_passing():
 def test_a_store_that_syncs_late_loses_power_until_a_write_is_lost():
     (finding,) = audited(POWER_OFF, showing(), showing(), showing("lost"), layout=WRITING).findings
     assert "db has synchronous_commit=off" in finding.detail
+
+
+def test_another_finding_does_not_end_the_power_cuts():
+    plays = showing("duplicated"), showing(), showing("lost")
+    assert audited(POWER_OFF, *plays, layout=WRITING, accepted=["duplicate:db"]).verdict == "failed"
 
 
 def test_if_none_is_the_report_names_the_setting():
@@ -97,7 +102,7 @@ def test_a_journey_with_too_few_writes_keeps_the_audit_from_passing():
     result = audited(RESPONSE_LOST, exposing(orders=60, refunds=0), exposing(orders=60, refunds=0))
     (gap,) = result.untested
     assert (result.verdict, gap.id) == ("invalid", "untested:response-lost:client:db")
-    assert "refunds sent 0 writes during the fault" in gap.why
+    assert "the list of refunds shows 0 writes from the time of the fault" in gap.why
 
 
 def test_too_few_writes_are_a_gap_if_the_budget_allows_no_second_play():
@@ -109,14 +114,38 @@ def test_a_duplicate_needs_no_more_writes():
     assert (result.verdict, result.untested) == ("failed", [])
 
 
-def test_only_writes_that_begin_during_the_fault_count_as_exposed(tmp_path):
+def test_an_accepted_duplicate_does_not_hide_that_another_journey_had_too_few_writes():
+    plays = [exposing("duplicated", orders=60, refunds=3)] * 2
+    result = audited(RESPONSE_LOST, *plays, accepted=["duplicate:db"])
+    assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:response-lost:client:db"])
+
+
+def test_lost_responses_prove_nothing_of_a_journey_without_a_list():
+    play = exposing(orders=0)
+    play.journey.counts["not-listed"] = play.journey.looked_at
+    result = audited(RESPONSE_LOST, play)
+    assert (result.verdict, "give the journey a 'list'" in result.headline) == ("invalid", True)
+
+
+def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp_path):
     ledger, start_ns = Ledger(tmp_path / "journeys.log"), boot_ns()
-    for outcome in ("ok", "ok", "unknown", "ok"):
+    for outcome, copies in (("ok", 1), ("ok", 1), ("unknown", 1), ("unknown", 0), ("ok", 1)):
         value = ledger.new_value()
         number = ledger.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
         ledger.end_write(number, Completion(outcome, {}))
-        ledger.looked("read", value, boot_ns(), Completion("ok", 1))
+        ledger.looked("list", value, boot_ns(), Completion("ok", copies))
     ledger.close()
     history = History.read(tmp_path, start_ns)
-    _, second_s, _, fourth_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
-    assert writes_between(second_s, fourth_s, history, ["orders", "refunds"]) == {"orders": 2, "refunds": 0}
+    _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
+    assert writes_between(second_s, last_s, history, ["orders", "refunds"]) == {"orders": 2, "refunds": 0}
+
+
+def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_read():
+    never_reconnects = replace(seen(ERROR, ERROR), journey=showing(result="unknown").journey)
+    result = audited(CRASH, never_reconnects, accepted=["recovery:db"])
+    assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:crash:db"])
+
+
+def test_nor_does_an_accepted_store_that_stays_down_hide_that_its_clients_writes_were_not_counted():
+    result = audited(CUT_POWER, seen(down={"db": "it is not running"}), accepted=["down:db"])
+    assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:power-off:db:writes"])

@@ -1,5 +1,6 @@
 """From a journey's requests to its check, against an application that a test breaks."""
 
+import re
 import threading
 from email.message import Message
 
@@ -352,3 +353,92 @@ def test_try_names_the_system_shows_each_step_and_hides_the_password(
 )
 def test_the_usual_links_to_a_next_page(pager, following):
     assert Answer("", 200, Message(), pager).next_page() == following
+
+
+LOOKED_UP = """
+headers: {Authorization: "Bearer {token}"}
+login: {post: /api/session, json: {password: "${PASSWORD}"}, capture: {token: {json: token}}}
+write:
+  - {post: /api/orders, json: {note: "{value}"}}
+  - {get: /api/all, capture: {id: {pattern: '"id": (\\d+), "note": "{value}'}}}
+read: {get: "/api/orders/{id}"}
+"""
+
+
+def write_that_is_not_found(day, shop):
+    """The application says that it has saved it, and has not. Returns its value."""
+    swallowed = []
+    shop.save = swallowed.append
+    with pytest.raises(Failed, match="no 'id' to capture"):
+        day.write()
+    shop.save = shop.store
+    return swallowed[0]
+
+
+def test_a_write_that_is_confirmed_and_dropped_is_lost_although_it_never_had_an_id(begin, shop):
+    day = begin(LOOKED_UP)
+    value = write_that_is_not_found(day, shop)
+    day.write()
+    assert day.check()[0] == "failed"
+    assert [(finding["fate"], finding["value"]) for finding in day.result.findings] == [("lost", value)]
+
+
+def test_an_id_that_could_not_be_looked_up_at_once_is_looked_up_at_the_end(begin, shop):
+    day = begin(LOOKED_UP)
+    shop.store(write_that_is_not_found(day, shop))
+    assert (day.check()[0], day.result.looked_at) == ("ok", 3)
+
+
+def test_the_id_of_the_newest_row_is_not_taken_for_that_of_an_earlier_write(begin, shop):
+    day = begin(re.sub(r"pattern: '.*'", 'json: "[-1].id"', LOOKED_UP))
+    shop.save = lambda note: setattr(shop, "status", 503) or shop.store(note)
+    with pytest.raises(Failed, match="GET /api/all: HTTP 503"):
+        day.write()
+    shop.save, shop.status = shop.store, 0
+    day.write()
+    assert day.check()[0] == "unknown"
+
+
+def test_a_page_that_gives_the_ids_of_only_the_latest_proves_no_loss(begin, shop):
+    day = begin(LOOKED_UP.replace("/api/all", "/api/latest"))
+    shop.store(write_that_is_not_found(day, shop))
+    day.write(4)
+    assert day.check()[0] == "unknown"
+    assert "its id could not be looked up" in day.result.why
+
+
+def test_a_form_that_redirects_back_to_itself_has_acknowledged_nothing(begin, shop):
+    day = begin(FORMS)
+    shop.save = lambda note: False
+    with pytest.raises(Failed, match=r"POST /new: HTTP 303 to another page than /orders/\*"):
+        day.write()
+    assert (day.check()[0], day.result.looked_at) == ("ok", 2)
+
+
+@pytest.fixture
+def exact_order(monkeypatch):
+    monkeypatch.setattr("loadgen.journey.list_gaps.SAME_TIME_S", 0.0)
+
+
+def test_a_loss_behind_a_cache_is_found_by_the_list_that_shows_older_and_newer_writes(begin, shop, exact_order):
+    day = begin()
+    lost = day.write()
+    day.write()
+    shop.cache = dict(shop.orders)
+    del shop.orders[lost.details["id"]]
+    assert day.check() == ("failed", {"lost": 1})
+    assert [finding["value"] for finding in day.result.findings] == [lost.value]
+
+
+def test_a_list_that_shows_only_some_writes_in_between_neither_passes_nor_fails(begin, exact_order):
+    day = begin(API.replace("/api/orders, items: results", '/api/odd, items: "@"'))
+    day.write(4)
+    assert day.check()[0] == "unknown"
+    assert "between others that it has" in day.result.why
+
+
+def test_a_write_that_the_list_shows_but_cannot_count_is_not_lacking(begin, shop, exact_order):
+    day = begin(API.replace("items: results", "items: 'results[].note'"))
+    shop.store(day.write().value)
+    day.write()
+    assert day.check() == ("ok", {"not-listed": 1})

@@ -11,6 +11,8 @@ import pytest
 from blackstart.claims import Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import GroupView, NodeRef
+from chaos.audit import gaps
+from chaos.audit.exploring import gaps_of_a_search
 from chaos.commands.repeat import verdict_on
 from chaos.planning.plan import make_plan
 from chaos.planning.prepare import ExternalTarget, Prepared
@@ -263,3 +265,32 @@ def test_a_pass_names_the_faults_that_were_drawn_and_never_played():
     assert "power-off-of-all-nodes" in record.why
     assert "leader" not in record.why
     assert "  power-off: all nodes 1, leader of member 1" in record.lines()
+
+
+def paused_once():
+    record = Record(targets_digest="", seed=1)
+    record.coverage.schedules = 1
+    record.coverage.count_fault("pause", "db", None)
+    return record
+
+
+@pytest.mark.parametrize(
+    ("survives", "stop", "verdict"),
+    [
+        (["pause"], None, "passed"),
+        (["pause", "power-off"], None, "invalid"),
+        (["pause", "power-off"], Stop("interrupted", "Ctrl-C"), "interrupted"),
+    ],
+)
+def test_a_search_passes_only_if_it_has_played_every_fault_that_the_system_is_to_survive(survives, stop, verdict):
+    record = paused_once()
+    record.conclude(survives, stop)
+    assert record.verdict == verdict
+
+
+def test_a_search_without_a_target_file_keeps_the_audits_gaps_that_concern_its_faults():
+    known = [gaps.of_volume("web", "/uploads", is_optional=False), gaps.of_disposable_volume("web", "/var/log")]
+    record = paused_once()
+    record.conclude(["pause"], None, gaps_of_a_search(known))
+    assert record.verdict == "invalid"
+    assert [claim.label for claim in record.claims if claim.state == "untested"] == ["untested:volume:web:/uploads"]

@@ -10,7 +10,7 @@ from chaos.audit.data.files import File
 from chaos.audit.data.purposes import purpose_of
 from chaos.audit.model import Service, Store
 from chaos.audit.routes import Observation, Request
-from chaos.audit.series import Experiment
+from chaos.audit.series import RECREATE, Experiment
 from chaos.audit.turns import Turns
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Persistence, Usage
@@ -168,7 +168,7 @@ EVICTING = DEFAULTS._replace(evicts=True)
 @pytest.mark.parametrize(
     ("name", "label", "persistence", "usage", "is_cache"),
     [
-        ("redis", "", DEFAULTS, Usage(expiring_keys=3), True),
+        ("redis", "", DEFAULTS, Usage(expiring_keys=3), False),
         ("redis", "", EVICTING, Usage(lasting_keys=3), True),
         ("page-cache", "", DEFAULTS, Usage(lasting_keys=3), True),
         ("redis", "true", DEFAULTS, Usage(queue_commands=("BRPOP",)), True),
@@ -183,6 +183,19 @@ EVICTING = DEFAULTS._replace(evicts=True)
 )
 def test_redis_is_a_cache_only_if_its_use_shows_that(name, label, persistence, usage, is_cache):
     assert purpose_of(name, label, SHIPPED["redis"], persistence, usage).is_cache == is_cache
+
+
+def test_what_a_redis_with_only_expiring_keys_loses_is_a_gap_until_it_is_labelled():
+    assert purpose_of("redis", "", SHIPPED["redis"], DEFAULTS, Usage(expiring_keys=1)).is_in_doubt
+    store = Store("redis", False, "/data", {}, persistence=DEFAULTS, may_be_a_cache=True)
+    layout = replace(LAYOUT, services=LAYOUT.services | {"redis": Service(store=store)})
+    for experiment, evidence, label in (
+        (CUT_POWER._replace(service="redis"), seen(writes=Writes(100, 9, None)), "untested:loss:redis"),
+        (RECREATE, Observation(vanished={"redis": "a value is gone"}), "untested:ephemeral:redis"),
+    ):
+        result = audited(experiment, evidence, layout=layout)
+        assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", [label])
+        assert "label it blackstart.cache" in result.headline
 
 
 @pytest.fixture

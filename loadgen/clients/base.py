@@ -159,3 +159,6 @@ class StoreClient(Client):
 
     def sync_every_write(self) -> None:
         """Reconfigure the running server for durability, as far as it allows. Only for an audit's private copy."""
+
+    def empty(self) -> None:
+        """Remove all data that a restart would keep. Only for a cache in an audit's private copy."""

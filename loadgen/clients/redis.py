@@ -157,6 +157,9 @@ class Redis(StoreClient):
         # Not appendonly: after the power cut, the server would start without reading that file.
         self.connection.config_set("appendfsync", "always")
 
+    def empty(self) -> None:
+        self.connection.flushall()
+
 
 def _requirepass(arguments: list[str], container: Container) -> str:
     """The password among the server's arguments, or in a shell script that is one of them."""

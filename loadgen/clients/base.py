@@ -63,6 +63,15 @@ class Persistence(NamedTuple):
     """It drops any of its data when memory is short."""
 
 
+class Volatile(NamedTuple):
+    """Tables, queues or roles of one kind whose writes a power cut can lose, however the server is configured."""
+
+    kind: str
+    """Such as ``unlogged tables``."""
+    names: Sequence[str]
+    remedy: str
+
+
 class Usage(NamedTuple):
     """What applications have done with a server that can be a cache, a queue or a store."""
 
@@ -111,6 +120,8 @@ class StoreClient(Client):
     """The safe value of each setting in :attr:`Persistence.unsafe`, if it is not ``on``."""
     promises: ClassVar[Mapping[str, str]] = {}
     """What an audit expects of it, as fields of a target file, if that differs from the workload's strongest model."""
+    can_have_volatile_objects: ClassVar[bool] = False
+    """Whether an application can choose less durability than this client gets; see :meth:`volatile_objects`."""
     is_often_a_cache: ClassVar[bool] = False
     is_in_memory: ClassVar[bool] = False
     """Whether the server never has data on disk, and so is always a cache."""
@@ -148,6 +159,10 @@ class StoreClient(Client):
 
     def persistence(self) -> Persistence:
         return Persistence()
+
+    def volatile_objects(self, execute: Callable[[Sequence[str]], str]) -> Iterator[Volatile]:
+        """The objects that applications have made less durable. ``execute`` runs a program beside the server."""
+        yield from ()
 
     def usage(self) -> Usage:
         """For a server that is often a cache. What this client has written does not count."""

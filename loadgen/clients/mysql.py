@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import ssl
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from typing import Any, ClassVar
 
 from blackstart import Node
-from loadgen.clients.base import PING, TABLE, TIMEOUT_S, Container, Greeting, Login, Persistence
+from loadgen.clients.base import PING, TABLE, TIMEOUT_S, Container, Greeting, Login, Persistence, Volatile
 from loadgen.clients.sql import SqlClient
 
 FLUSH = "innodb_flush_log_at_trx_commit"
@@ -26,6 +26,10 @@ REFUSALS = {
     1290,  # the server is read-only
     1792,  # the transaction is read-only
 }
+VOLATILE_ENGINES = ("MEMORY", "MyISAM", "ARCHIVE", "CSV")
+TABLES_OF_ENGINE = """SELECT concat(table_schema, '.', table_name) FROM information_schema.tables
+    WHERE engine = %s AND table_name != %s
+    AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1"""
 NO_TLS = 2026
 _without_tls: set[tuple[str, int]] = set()
 
@@ -50,6 +54,7 @@ class MySQL(SqlClient):
     safe_arguments = ("--innodb-flush-log-at-trx-commit=1",)
     safe_values: ClassVar = {FLUSH: "1"}
     disk_retry_s = 60.0
+    can_have_volatile_objects = True
 
     on_conflict = "ON DUPLICATE KEY UPDATE"
     current_schema = "database()"
@@ -113,6 +118,11 @@ class MySQL(SqlClient):
     def persistence(self) -> Persistence:
         directory, flush = self.execute(f"SELECT @@datadir, @@{FLUSH}").fetchone()
         return Persistence(directory, (f"{FLUSH}={flush}",) if flush in (0, 2) else ())
+
+    def volatile_objects(self, execute: Callable[[Sequence[str]], str]) -> Iterator[Volatile]:
+        for engine in VOLATILE_ENGINES:
+            if tables := [name for (name,) in self.execute(TABLES_OF_ENGINE, engine, TABLE)]:
+                yield Volatile(f"{engine} tables", tables, "use ALTER TABLE ... ENGINE = InnoDB")
 
     def sync_every_write(self) -> None:
         self.execute(f"SET GLOBAL {FLUSH} = 1")

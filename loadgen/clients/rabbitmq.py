@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, ClassVar
 
 from blackstart import DidNotHappen, Invocation, Node
-from loadgen.clients.base import PING, Consumer, Container, Greeting, Login, StoreClient
+from loadgen.clients.base import PING, Consumer, Container, Greeting, Login, StoreClient, Volatile
 
 TRANSIENT_FEATURE = "transient_nonexcl_queues"
 NO_TRANSIENT_QUEUES = (
@@ -27,6 +28,7 @@ class RabbitMQ(StoreClient):
     images = "rabbitmq"
     greeting = Greeting(PING, rb"AMQP")
     is_queue = True
+    can_have_volatile_objects = True
     promises: ClassVar = {"consistency": "at-least-once"}
     # Run before the server has written its cookie, RabbitMQ's tools write one that it cannot read.
     recheck_s = 10.0
@@ -56,6 +58,17 @@ class RabbitMQ(StoreClient):
 
         # Not a negative acknowledgement: the message may be in the queue all the same.
         return isinstance(error, UnroutableError)
+
+    def volatile_objects(self, execute: Callable[[Sequence[str]], str]) -> Iterator[Volatile]:
+        names = []
+        for host in _listing(execute, "list_vhosts", "name"):
+            columns = ("name", "durable", "exclusive", "auto_delete")
+            for queue in _listing(execute, "list_queues", "--vhost", host["name"], *columns):
+                ends_with_its_consumer = queue["exclusive"] or queue["auto_delete"]
+                if not queue["durable"] and not ends_with_its_consumer:
+                    names.append(f"{host['name']}/{queue['name']}".lstrip("/"))
+        if names:
+            yield Volatile("transient queues", sorted(names), "declare them durable, and publish persistent messages")
 
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
         # AMQP has no command for this. A channel's name begins with its client's address and port.
@@ -93,3 +106,13 @@ class RabbitMQ(StoreClient):
         durable = self.setting("queue") != "transient"
         arguments = {"x-queue-type": self.setting("queue") if durable else "classic"}
         self.channel.queue_declare(queue, durable=durable, arguments=arguments)
+
+
+def _listing(execute: Callable[[Sequence[str]], str], *words: str) -> list[dict[str, Any]]:
+    """The rows that a command of rabbitmqctl lists."""
+    output = execute(["rabbitmqctl", "--quiet", "--formatter=json", *words])
+    # Warnings, as about the locale, come in the same stream.
+    listing = re.search(r"^\[\s*(\{.*\})?\s*\]$", output, re.MULTILINE | re.DOTALL)
+    if listing is None:
+        raise ValueError(f"rabbitmqctl {words[0]} has printed no list")
+    return list(json.loads(listing[0]))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64decode
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
@@ -19,6 +20,7 @@ from loadgen.clients.base import TABLE, Login, StoreClient, Usage
 from loadgen.custom.plugin import load_client
 
 SECRET_FILE_BYTES = 4096
+COMMAND_S = 20.0
 
 
 def connect(sandbox: Sandbox, service: str, store: Store) -> StoreClient:
@@ -31,6 +33,14 @@ def connect(sandbox: Sandbox, service: str, store: Store) -> StoreClient:
         raise Deviation(f"{service} is not running")
     client.open(Node(service, address, "", ""))
     return client
+
+
+def output_of(sandbox: Sandbox, service: str, argv: Sequence[str]) -> str:
+    """Run a program in a store's container, and return what it prints. Raises ``OSError`` if it fails."""
+    code, output = sandbox.execute(service, argv, COMMAND_S)
+    if code:
+        raise OSError(output.strip().partition("\n")[0])
+    return output
 
 
 def write_mark(client: StoreClient, value: str) -> None:

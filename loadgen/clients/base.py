@@ -83,6 +83,8 @@ class Usage(NamedTuple):
     expiring_keys: int = 0
     """With those that have expired."""
     has_sessions: bool = False
+    only_passes_messages: bool = False
+    """Whether it is used to publish and subscribe, and nobody has even asked for a key."""
 
 
 class Consumer(NamedTuple):

@@ -26,6 +26,13 @@ BLOCKING = {"blpop", "brpop", "blmove", "blmpop", "brpoplpush", "bzpopmin", "bzp
 CONSUMING = BLOCKING | {"lpop", "rpop", "lmove", "lmpop", "rpoplpush", "zpopmin", "zpopmax", "zmpop"}
 QUEUEING = CONSUMING | {"lpush", "rpush", "xadd", "xgroup"}
 STRUCTURING = {"hset", "hmset", "hsetnx", "hincrby", "sadd", "zadd", "zincrby", "append", "json.set"}
+MESSAGING = {"publish", "spublish", "subscribe", "psubscribe", "ssubscribe"}
+KEYLESS = MESSAGING | {
+    "auth", "client", "command", "config", "dbsize", "echo", "exec", "hello", "info", "latency", "monitor", "multi",
+    "ping", "pubsub", "punsubscribe", "quit", "select", "slowlog", "sunsubscribe", "time", "unsubscribe",
+}  # fmt: skip
+OWN = {"del", "exists", "scan", "set"}
+"""The commands on keys that this client has sent by the time it is asked for the server's usage."""
 WATCH_S = 1.0
 REFUSAL = re.compile(r"(OOM )?command not allowed when|MISCONF|NOREPLICAS|(MASTERDOWN )?Link with MASTER|WRONGTYPE")
 """The driver removes the codes that it knows."""
@@ -126,7 +133,15 @@ class Redis(StoreClient):
             lasting_keys=sum(database["keys"] for database in databases) - expiring,
             expiring_keys=expiring + self.connection.info("stats")["expired_keys"],
             has_sessions=bool(self.connection.scan(match="*[Ss][Ee][Ss][Ss][:Ii]*", count=1000)[1]),
+            only_passes_messages=self._only_passes_messages(received),
         )
+
+    def _only_passes_messages(self, received: set[str]) -> bool:
+        commands = received - {"NULL"}  # of a connection that has sent nothing yet
+        if not commands & MESSAGING or commands - KEYLESS - OWN:
+            return False
+        # Sentinels find each other through a channel of the store that they watch.
+        return not self.connection.pubsub_channels("__sentinel__:*")
 
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
         found = self._polling()

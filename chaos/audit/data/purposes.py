@@ -1,4 +1,4 @@
-"""Whether a store is a cache, a queue or a store proper. Pure."""
+"""Whether a store is a cache, a queue, a message bus or a store proper. Pure."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ class Purpose(NamedTuple):
     """Such as ``a queue, because it receives BRPOP``; empty for a server that is only ever one thing."""
     is_in_doubt: bool = False
     """Whether it may be either, so that what it loses is neither a finding nor excused."""
+    is_message_bus: bool = False
+    """Whether it only passes messages on. It then has nothing to lose, but unlike a cache it is needed."""
 
 
 def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Persistence, usage: Usage) -> Purpose:
@@ -31,6 +33,10 @@ def purpose_of(name: str, label: str, client: type[StoreClient], persistence: Pe
         return Purpose(False, f"a queue, because it receives {shortened(usage.queue_commands)}")
     if client.is_set_up_to_last(persistence) and not persistence.evicts:
         return _store("it is set up to keep its data")
+    if usage.only_passes_messages and not (usage.lasting_keys or usage.expiring_keys):
+        why = "it has no keys, and is only used to publish and subscribe"
+        advice = f"If other requests make it keep data, label it {CACHE_LABEL}=false"
+        return Purpose(False, f"a message bus, because {why}. {advice}", is_message_bus=True)
     if persistence.evicts:
         return _cache("it evicts any key at its memory limit")
     if "cache" in name.lower() and not usage.structure_commands:

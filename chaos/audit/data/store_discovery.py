@@ -73,7 +73,12 @@ def with_purpose(sandbox: Sandbox, service: str, store: Store, usage: Usage) -> 
     purpose = purpose_of(service, str(labels.get(CACHE_LABEL, "")), client, store.persistence, usage)
     is_queue = client.is_queue or bool(usage.queue_commands)
     return replace(
-        store, cache=purpose.is_cache, is_queue=is_queue, purpose=purpose.text, may_be_a_cache=purpose.is_in_doubt
+        store,
+        cache=purpose.is_cache,
+        is_queue=is_queue,
+        purpose=purpose.text,
+        may_be_a_cache=purpose.is_in_doubt,
+        is_message_bus=purpose.is_message_bus,
     )
 
 

@@ -113,7 +113,17 @@ class Aftermath:
                 continue
             if why := self._workers.unobservable.get(queue):
                 seen.trouble = f"it cannot be seen who takes jobs from {queue}: {why}"
-            elif (worker, queue) in self._layout.consumers:
-                seen.down.setdefault(worker, f"it runs, but takes no jobs from {queue} any more")
             else:
-                seen.down.setdefault(worker, f"it runs, but does not poll {queue} any more")
+                self._add_idle((worker, queue), seen)
+
+    def _add_idle(self, link: Link, seen: Observation) -> None:
+        worker, queue = link
+        symptom = f"takes no jobs from {queue}" if link in self._layout.consumers else f"does not poll {queue}"
+        missing = self._workers.shortfall(link) if link in self._layout.headcounts else ""
+        if not missing:
+            seen.down.setdefault(worker, f"it runs, but {symptom} any more")
+        elif self._workers.is_too_busy_to_count(link):
+            why = f"{worker} is still busy with jobs, so {missing} may have died unseen; raise --recovery"
+            seen.doubts[f"workers:{queue}"] = why
+        else:
+            seen.down.setdefault(worker, f"it runs, but a part of it {symptom} any more ({missing})")

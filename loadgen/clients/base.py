@@ -88,10 +88,12 @@ class Usage(NamedTuple):
 
 
 class Consumer(NamedTuple):
-    """A connection that waits for jobs. ``port`` is 0 for one that has just asked for one, and may be closed."""
+    """A connection that takes jobs."""
 
     address: str
     port: int = 0
+    waiting: int = 0
+    """How many consumers wait for a job on it. With none, it has just asked for one, and may be closed by now."""
 
 
 class StoreClient(Client):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, ClassVar
@@ -73,8 +74,10 @@ class RabbitMQ(StoreClient):
     def consumers(self, execute: Callable[[Sequence[str]], str]) -> set[Consumer]:
         # AMQP has no command for this. A channel's name begins with its client's address and port.
         channels = execute(["rabbitmqctl", "--quiet", "list_channels", "name", "consumer_count"])
-        found = re.findall(r"^([\d.]+):(\d+) .*\t[1-9]\d*$", channels, re.MULTILINE)
-        return {Consumer(address, int(port)) for address, port in found}
+        by_connection: Counter[tuple[str, int]] = Counter()
+        for address, port, count in re.findall(r"^([\d.]+):(\d+) .*\t([1-9]\d*)$", channels, re.MULTILINE):
+            by_connection[address, int(port)] += int(count)
+        return {Consumer(address, port, count) for (address, port), count in by_connection.items()}
 
     def invoke(self, operation: Invocation) -> str | None:
         import pika

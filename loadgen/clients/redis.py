@@ -34,6 +34,8 @@ KEYLESS = MESSAGING | {
 OWN = {"del", "exists", "scan", "set"}
 """The commands on keys that this client has sent by the time it is asked for the server's usage."""
 WATCH_S = 1.0
+MONITORED = re.compile(rb'\S+ \[\d+ (\S+?)(?::(\d+))?\] "(\w+)"')
+"""The sender's address and port, and the command, in a line of MONITOR."""
 REFUSAL = re.compile(r"(OOM )?command not allowed when|MISCONF|NOREPLICAS|(MASTERDOWN )?Link with MASTER|WRONGTYPE")
 """The driver removes the codes that it knows."""
 
@@ -124,7 +126,7 @@ class Redis(StoreClient):
         self.connection.delete(TABLE)
         received = {name.removeprefix("cmdstat_").partition("|")[0] for name in self.connection.info("commandstats")}
         # A command that blocks may be counted only when it ends.
-        received.update(client["cmd"] for client in self.connection.client_list())
+        received.update(client["cmd"].partition("|")[0] for client in self.connection.client_list())
         databases = self.connection.info("keyspace").values()
         expiring = sum(database["expires"] for database in databases)
         return Usage(
@@ -148,24 +150,24 @@ class Redis(StoreClient):
         for client in self.connection.client_list():
             if "b" in client["flags"] and client["cmd"] in BLOCKING:
                 address, _, port = client["addr"].rpartition(":")
-                found.add(Consumer(address, int(port)))
+                found.add(Consumer(address, int(port), waiting=1))
         return found
 
     def _polling(self) -> set[Consumer]:
         """The clients that ask for a job within :data:`WATCH_S`."""
         found = set()
-        address = ""
+        sender = Consumer("")
         deadline = time.monotonic() + WATCH_S
         with self.connection.monitor() as monitor:
             stream = monitor.connection
             while (left_s := deadline - time.monotonic()) > 0 and stream.can_read(left_s):
-                line = re.match(rb'\S+ \[\d+ (\S+?)(?::\d+)?\] "(\w+)"', stream.read_response(disable_decoding=True))
+                line = MONITORED.match(stream.read_response(disable_decoding=True))
                 if line is None:
                     continue
                 if line[1] != b"lua":  # a script's commands follow the one that has started it
-                    address = line[1].decode()
-                if line[2].decode().lower() in CONSUMING:
-                    found.add(Consumer(address))
+                    sender = Consumer(line[1].decode(), int(line[2] or 0))
+                if line[3].decode().lower() in CONSUMING:
+                    found.add(sender)
         return found
 
     def sync_every_write(self) -> None:

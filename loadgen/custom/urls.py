@@ -8,10 +8,12 @@ from __future__ import annotations
 import itertools
 import math
 import os
+import re
 import threading
 from contextlib import closing, nullcontext
 from pathlib import Path
-from urllib.parse import urlsplit
+from typing import NamedTuple
+from urllib.parse import quote, urlsplit
 
 from blackstart._shared.web.client import ExchangeFailed, exchange
 from loadgen.arrivals import Arrivals, evenly
@@ -19,10 +21,37 @@ from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.ports import connect_for, tls_for
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct
-from reports.rundir.clock import boot_ns
+from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import REQUEST
 
 RATE_MAX = 300
+LEARNING_S = 2.0
+"""The beginning of a load, which shows the routes that redirect even without a fault."""
+PATH_CHARACTERS = 80
+
+
+class Reply(NamedTuple):
+    error: str | None = None
+    redirect: str = ""
+    """Such as ``HTTP 302 to /install``."""
+
+
+class UsualReplies:
+    """Learns which routes answer with a page. If one of them redirects later, as to an installer, that is an error."""
+
+    def __init__(self) -> None:
+        self._redirects: dict[str, bool] = {}
+
+    def error_of(self, route: str, reply: Reply, at_s: float) -> str | None:
+        """``at_s`` is the time since the load began."""
+        if reply.error:
+            return reply.error
+        if reply.redirect and at_s < LEARNING_S:
+            self._redirects[route] = True
+        usually_redirects = self._redirects.setdefault(route, bool(reply.redirect))
+        if reply.redirect and not usually_redirects:
+            return reply.redirect
+        return None
 
 
 def routes_of(urls: list[str]) -> dict[str, str]:
@@ -38,19 +67,33 @@ def routes_of(urls: list[str]) -> dict[str, str]:
 
 def get(url: str, orders: Orders) -> str | None:
     """Request a URL, without following redirects. Returns the error, if any."""
+    return reply_to(url, orders).error
+
+
+def reply_to(url: str, orders: Orders) -> Reply:
     tls = tls_for(url, by_address=bool(orders.ports))
     try:
         with exchange(url, timeout_s=orders.timeout_s, connect=connect_for(orders), tls=tls) as response:
             if not response.is_event_stream:
                 for _ in response.pieces():
                     pass  # only an answer that arrives whole and in time is a success
-            return f"HTTP {response.status}" if response.status >= 400 else None
+            return _reply(response.status, response.headers.get("Location", ""))
     except TimeoutError:
-        return UNANSWERED
+        return Reply(UNANSWERED)
     except ExchangeFailed as error:
-        return str(error)
+        return Reply(str(error))
     except (OSError, ValueError) as error:
-        return in_words(error)
+        return Reply(in_words(error))
+
+
+def _reply(status: int, location: str) -> Reply:
+    if status >= 400:
+        return Reply(f"HTTP {status}")
+    if status < 300 or not location:
+        return Reply()
+    # Only the path is stored: the other parts may hold a password, a token or a session.
+    path = re.sub(r"^(\w+:)?//[^/?#]*|[?#;].*", "", location) or "/"
+    return Reply(redirect=f"HTTP {status} to {quote(path, safe='/%')[:PATH_CHARACTERS]}")
 
 
 def lane_of(path: Path, recorder: Recorder, rate: float) -> Lane:
@@ -58,12 +101,15 @@ def lane_of(path: Path, recorder: Recorder, rate: float) -> Lane:
     orders = read_orders(path)
     routes = itertools.cycle(list(routes_of(orders.urls).items()))
     turn = threading.Lock()
+    usual = UsualReplies()
+    began_s = boot_s()
 
     def request(due_s: float, skipped: int) -> None:
         with turn:
             route, url = next(routes)
         number = recorder.invoke(OUTSIDE, REQUEST, route, due_ns=boot_ns())
-        error = get(url, read_orders(path))
+        reply = reply_to(url, read_orders(path))
+        error = usual.error_of(route, reply, boot_s() - began_s)
         recorder.complete(number, "unknown" if error else "ok", error=error)
 
     # Twice as many users as are busy when every request runs into its time limit, so that none is ever skipped.

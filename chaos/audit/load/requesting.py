@@ -15,6 +15,7 @@ from loadgen.custom import urls
 from loadgen.custom.recorder import Orders
 
 POLL_S = 0.5
+PAGE_TRIALS = 3
 
 
 def orders_for(sandbox: Sandbox, traffic: Traffic) -> Orders:
@@ -46,3 +47,32 @@ def await_load(sandbox: Sandbox, traffic: Traffic) -> dict[str, str]:
     if traffic.host and not traffic.urls:
         await_urls(sandbox, traffic, [f"{traffic.host}/"])
     return await_urls(sandbox, traffic, traffic.urls)
+
+
+def redirects_at(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
+    """Request each URL once, and return the answers of those that redirect."""
+    if not wanted:
+        return {}
+    replies = engine.at_once(partial(urls.reply_to, orders=orders_for(sandbox, traffic)), wanted)
+    return {url: reply.redirect for url, reply in zip(wanted, replies, strict=True) if reply.redirect}
+
+
+def pages_of(sandbox: Sandbox, traffic: Traffic) -> list[str]:
+    """The load's URLs that do not redirect at present, not even now and then."""
+    pages = list(traffic.urls)
+    for _ in range(PAGE_TRIALS):
+        redirects = redirects_at(sandbox, traffic, pages)
+        pages = [url for url in pages if url not in redirects]
+    return pages
+
+
+def await_pages(sandbox: Sandbox, traffic: Traffic, pages: Sequence[str]) -> dict[str, str]:
+    """Wait until URLs no longer redirect, as they may during a start. Returns the lasting redirects by route."""
+    deadline = time.monotonic() + PATIENCE_S
+    redirects = redirects_at(sandbox, traffic, pages)
+    while redirects and time.monotonic() < deadline:
+        sandbox.say("waiting for the routes to stop redirecting")
+        sandbox.sleep(POLL_S)
+        redirects = redirects_at(sandbox, traffic, list(redirects))
+    routes = urls.routes_of(list(traffic.urls))
+    return {route: redirects[url] for route, url in routes.items() if url in redirects}

@@ -13,7 +13,7 @@ from functools import partial
 from blackstart.errors import Deviation
 from chaos.audit import sockets
 from chaos.audit.copy.project import dependencies
-from chaos.audit.copy.sandbox import ISOLATED, START_S, Sandbox, address_of, each_container
+from chaos.audit.copy.sandbox import ISOLATED, START_S, PreStartFailed, Sandbox, address_of, each_container
 from chaos.audit.data import stores
 from chaos.audit.model import Layout
 from chaos.machines.docker import engine
@@ -70,8 +70,8 @@ class Startup:
             containers = self._sandbox.containers()
             unready = self._unready(containers)
             waiting = [name for name in self._sandbox.project.services if name not in self._up_at]
-            if wave := [name for name in waiting if self._may_start(name, containers, unready)]:
-                self._sandbox.up(wave)
+            if startable := [name for name in waiting if self._may_start(name, containers, unready)]:
+                wave = self._start_some(startable)
                 self.waves.append(wave)
                 self._up_at |= dict.fromkeys(wave, time.monotonic())
             if waiting or unready:
@@ -79,6 +79,18 @@ class Startup:
             self._sandbox.sleep(POLL_S)
         self.took_s = unready_at - min(self._up_at.values(), default=unready_at)
         self._sandbox.count_requests()
+
+    def _start_some(self, startable: list[str]) -> list[str]:
+        """Start a wave, and return it. Services with ``pre_start`` go last and alone: a hook may wait for others."""
+        services = self._sandbox.project.services
+        without_hooks = [name for name in startable if not services[name].get("pre_start")]
+        wave = without_hooks or startable[:1]
+        try:
+            self._sandbox.up(wave)
+        except PreStartFailed as error:
+            self._last_exit[wave[0]] = error.message, error.hint or ""
+            raise self._failure(wave[0], error.message) from None
+        return wave
 
     def _may_start(self, name: str, containers: Mapping[str, list[Inspected]], unready: set[str]) -> bool:
         for other, condition in dependencies(self._sandbox.project.services[name]).items():

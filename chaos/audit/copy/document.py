@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, KEPT, used
+from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, HOOK_KEPT, KEPT, used
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.storage import Mount, Storage
 
@@ -14,6 +14,9 @@ IMAGE_LABEL = "blackstart.audit"
 NO_DNS = {"dns": ["127.0.0.1"], "dns_search": ["."], "dns_opt": ["timeout:1", "attempts:1"]}
 """Docker's resolver may forward from the host's own network, where no rule of ours applies. Without a server to forward
 to, older versions do not answer at all, not even for a service that is down."""
+PRE_START = "blackstart-pre-start"
+"""The service that stands for a ``pre_start`` hook."""
+OF_THE_HOOKS_SERVICE = {*NO_DNS, "extra_hosts", "logging", "sysctls"}
 
 
 def boot_mark(copy_id: str) -> str:
@@ -47,10 +50,13 @@ class Copy:
         services = self.project.services
         if "build" in services[name]:
             return name
-        image = tagged(services[name].get("image", ""))
-        for other, service in services.items():
-            if "build" in service and tagged(service.get("image", "")) == image:
-                return other
+        return self._builder_of_image(services[name].get("image", ""))
+
+    def _builder_of_image(self, image: str) -> str | None:
+        for name, service in self.project.services.items():
+            built = service.get("image") or f"{self.project.name}-{name}"
+            if "build" in service and tagged(built) == tagged(image):
+                return name
         return None
 
     def for_images(self) -> dict[str, Any]:
@@ -73,6 +79,23 @@ class Copy:
             services[name] = self._service(name)
             services[name]["volumes"] = self.volumes_of(mounts)
         return {"services": services, "networks": self._networks(), "volumes": volumes, **self._files()}
+
+    def for_pre_start(
+        self, running: Mapping[str, Any], name: str, hook: Mapping[str, Any], container: str
+    ) -> dict[str, Any]:
+        """The file ``running`` with a hook of a service as the service :data:`PRE_START`, on a container's volumes.
+
+        Compose itself would give the hook the host's DNS servers and log driver, which reach outside the copy.
+        """
+        owner = running["services"][name]
+        service = _only(owner, OF_THE_HOOKS_SERVICE) | _only(hook, HOOK_KEPT)
+        service["image"] = hook.get("image") or owner["image"]
+        if builder := self._builder_of_image(service["image"]):
+            service["image"] = self.image_of(builder)
+        service["environment"] = (owner.get("environment") or {}) | (hook.get("environment") or {})
+        service["networks"] = list(owner["networks"])
+        service["volumes_from"] = [f"container:{container}"]
+        return {**running, "services": {**running["services"], PRE_START: service}}
 
     def volumes_of(self, mounts: Sequence[Mount]) -> list[Mount]:
         """The ``volumes`` of a service with these mounts."""
@@ -116,6 +139,9 @@ class Copy:
             service |= NO_DNS
         service["logging"] = {"driver": "json-file", "options": {"max-size": "20m"}}
         service["networks"] = _networks_with_aliases(written)
+        for kind in ("post_start", "pre_stop"):  # these run in the service's own container
+            if hooks := written.get(kind):
+                service[kind] = [_only(hook, HOOK_KEPT) for hook in hooks]
         return service
 
     def _files(self) -> dict[str, Any]:

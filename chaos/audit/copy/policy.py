@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any, NamedTuple
 
-from chaos.audit.copy.project import Project, Service
+from chaos.audit.copy.project import HOOKS, Project, Service
 
 KEPT = {
     "cap_add", "cap_drop", "command", "configs", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares",
@@ -21,7 +21,7 @@ KEPT = {
 }  # fmt: skip
 REPLACED = {
     "build", "container_name", "deploy", "dns", "image", "links", "networks", "platform",
-    "volumes",
+    "post_start", "pre_start", "pre_stop", "volumes",
 }  # fmt: skip
 LEFT_OUT = {
     "annotations", "attach", "depends_on", "develop", "labels", "logging", "mac_address", "ports", "profiles",
@@ -32,6 +32,7 @@ audit itself starts services in the order of their dependencies."""
 HARMLESS: Mapping[str, tuple[object, ...]] = {
     "network_mode": ("bridge", "default"), "ipc": ("private", "shareable"), "cgroup": ("private",),
 }  # fmt: skip
+HOOK_KEPT = {"command", "environment", "image", "user", "working_dir"}
 BUILD_KEPT = {
     "additional_contexts", "args", "context", "dockerfile", "dockerfile_inline", "extra_hosts", "secrets", "shm_size",
     "ssh", "target", "ulimits",
@@ -72,6 +73,7 @@ def unsafe_settings(project: Project, name: str) -> list[Unsafe]:
     return [
         *_unknown_keys(service),
         *_privileges(service),
+        *_unsafe_hooks(service),
         *unsafe_mounts(service),
         *_external_files(project, service),
     ]
@@ -137,6 +139,14 @@ def _privileges(service: Service) -> Iterator[Unsafe]:
     resources = (service.get("deploy") or {}).get("resources", {})
     if resources.get("reservations", {}).get("devices"):
         yield Unsafe("deploy.resources.reservations.devices", "deploy", "reservations")
+
+
+def _unsafe_hooks(service: Service) -> Iterator[Unsafe]:
+    for kind in HOOKS:
+        for hook in service.get(kind) or ():
+            keys = [key for key, value in hook.items() if value and key not in HOOK_KEPT and not _is_extension(key)]
+            if keys:
+                yield Unsafe(f"{kind} ({', '.join(keys)})", kind, hook)
 
 
 def unsafe_mounts(service: Service) -> Iterator[Unsafe]:

@@ -20,6 +20,7 @@ from blackstart.errors import InputError
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50
+HOOKS = ("pre_start", "post_start", "pre_stop")
 
 Service = dict[str, Any]
 
@@ -88,6 +89,9 @@ class Project:
         found: set[str] = set()
         for service in self.services.values():
             found.update(_secrets_in(service))
+            for kind in HOOKS:
+                for hook in service.get(kind) or ():
+                    found.update(_secrets_in(hook))
         for secret in (self.document.get("secrets") or {}).values():
             if "environment" in secret:
                 found.add(_setting(secret["environment"], self.directory))

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
 from chaos.audit.copy import policy
 from chaos.audit.copy.document import tagged
-from chaos.audit.copy.project import Project, Service, dependencies
+from chaos.audit.copy.project import HOOKS, Project, Service, dependencies
 from chaos.audit.data.stores import image_name, kind_by_image
 from reports.phrases import shortened
 
@@ -23,14 +23,21 @@ class LeftOut(NamedTuple):
     settings: list[str]
     """Those that are unsafe."""
     is_whole: bool
+    are_hooks: bool = False
+    """Whether the settings are hooks. Without them the copy does something else than the project, which is a gap."""
 
     @property
     def id(self) -> str:
+        if self.are_hooks:
+            return f"hooks:{self.service}"
         return self.service if self.is_whole else f"settings:{self.service}"
 
     @property
     def why(self) -> str:
         settings = shortened(self.settings)
+        if self.are_hooks:
+            advice = "if it works without that setting, override the hook in a second Compose file"
+            return f"{self.service} runs without its hook {settings}, with which a copy might not be private; {advice}"
         if self.is_whole:
             return f"{self.service} is left out, because a copy with {settings} would not be private"
         return f"{self.service} runs without {settings}, with which a copy would not be private"
@@ -39,17 +46,27 @@ class LeftOut(NamedTuple):
 def trimmed(project: Project) -> tuple[Project, list[LeftOut]]:
     """The project as it is copied, and how it differs. Settings that a needed service cannot do without remain."""
     unsafe = {name: policy.unsafe_settings(project, name) for name in project.services}
-    needed = _needed(project, [name for name in project.services if not unsafe[name]])
+    # A hook is no reason to leave its service out.
+    safe = [name for name in project.services if all(setting.key in HOOKS for setting in unsafe[name])]
+    needed = _needed(project, safe)
     services = {}
-    left_out = []
+    left_out: list[LeftOut] = []
     for name, service in project.services.items():
         if name in needed:
             services[name] = policy.without(service, unsafe[name])
-        if unsafe[name]:
-            left_out.append(LeftOut(name, [setting.text for setting in unsafe[name]], is_whole=name not in needed))
+            left_out += _parts_left_out(name, unsafe[name])
+        else:
+            left_out.append(LeftOut(name, [setting.text for setting in unsafe[name]], is_whole=True))
     for name in project.services.keys() - needed:
         _hand_over_build(policy.without(project.services[name], unsafe[name]), services)
     return replace(project, document={**project.document, "services": services}), left_out
+
+
+def _parts_left_out(name: str, unsafe: Collection[policy.Unsafe]) -> Iterator[LeftOut]:
+    if settings := [setting.text for setting in unsafe if setting.key not in HOOKS]:
+        yield LeftOut(name, settings, is_whole=False)
+    if hooks := [setting.text for setting in unsafe if setting.key in HOOKS]:
+        yield LeftOut(name, hooks, is_whole=False, are_hooks=True)
 
 
 def _hand_over_build(builder: Service, services: dict[str, Service]) -> None:

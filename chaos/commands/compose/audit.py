@@ -122,7 +122,8 @@ def audit(
 
 def _left_out(subject: Subject) -> list[Untested]:
     skipped = [Untested(f"untested:{name}", f"{name} is left out by --skip") for name in subject.skipped]
-    return skipped + [Untested(f"untested:{unsafe.id}", unsafe.why) for unsafe in subject.left_out]
+    unsafe = [Untested(f"untested:{part.id}", part.why, blocks=part.are_hooks) for part in subject.left_out]
+    return skipped + unsafe
 
 
 def _limits(timeout: str, recovery: str | None, budget: str | None, copies: int | None) -> Limits:

@@ -22,6 +22,7 @@ ERROR_CHARACTERS = 200
 OUTSIDE = Node("", "", "outside", "")
 """The node of an HTTP request in a history."""
 UNANSWERED = "no answer"
+UNREAD_SHARE = 0.5
 
 
 class Orders(msgspec.Struct, frozen=True, kw_only=True):
@@ -51,6 +52,10 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     """Where journeys or Locust send their requests."""
     settle_s: float = 0.0
     """How long a journey's missing write is awaited at least."""
+    unread_share: float = UNREAD_SHARE
+    """Of a journey's writes, so many are first read at the end."""
+    restarts_callers: bool = False
+    """Whether the controller restarts callers and caches on request, so that a journey's writes can be read again."""
     follows_leader: str = ""
     """``writes`` or ``all``: the operations that go to ``leader``, whichever node their user has."""
     leader: str = ""

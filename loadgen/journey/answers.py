@@ -24,6 +24,7 @@ _NEXT_IN_HTML = (
     "[class*=pagina] a.active + a"
 )
 _NEXT_IN_WORDS = re.compile(r"(next( page)?|older( \w+)?)\W*|[>›→]", re.IGNORECASE)
+_ID_OR_TIME = re.compile(r"(?<![\w-])(?=[\w-]*?\d)[\w-]+")
 _NEXT_IN_LINK = re.compile(r"<([^>]*)>[^,]*\brel=\"?next\b")
 
 
@@ -67,6 +68,10 @@ class Item(NamedTuple):
     def of(cls, source: str, text: str | None = None) -> Item:
         digest = hashlib.blake2b(source.encode(errors="replace"), digest_size=16).digest()
         return cls(source if text is None else text, digest)
+
+    def is_copy_of(self, other: Item) -> bool:
+        """Whether two items differ, but only in ids and times. Otherwise they may be two views of one record."""
+        return self.digest != other.digest and _ID_OR_TIME.sub("", self.text) == _ID_OR_TIME.sub("", other.text)
 
 
 def _shown(element: LexborNode) -> str:

@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
-from loadgen.journey.file import Journey, JourneyFile, Lookup
+from loadgen.journey.file import Journey, JourneyFile, Lookup, Request
 from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
-from loadgen.journey.site import Failed, NotLookedUp, Site
+from loadgen.journey.site import Failed, NotLookedUp, Refused, Site
 from loadgen.journey.templates import Value
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several_writes, ids_of, values_in
+from reports.rundir.clock import boot_s
 
 PAGES_MAX = 10_000
 ABSENT = (404, 410)
+MAY_MEAN_ABSENT = (400, 403, 422, 500)
 
 Captured = Mapping[str, Mapping[str, Value]]
 """By journey, the values that its setup has captured."""
@@ -39,6 +44,31 @@ def terms_of(source: str, file: JourneyFile) -> Terms:
     )
 
 
+class AnswerLog:
+    """Listens to a journey's proof, to learn what the application's successful answers look like."""
+
+    def __init__(self, journey: Journey, listener: Listener = lambda *_: None) -> None:
+        self._write = journey.parts_of_write().changing[-1]
+        self._read = journey.read
+        self._listener = listener
+        self._to_writes: list[Answer] = []
+        self._to_read: Answer | None = None
+        self._was_refused = False
+
+    def hear(self, request: Request, answer: Answer) -> None:
+        self._listener(request, answer)
+        if request is self._write:
+            self._to_writes.append(answer)
+        elif request is self._read and values_in(answer.text):
+            self._to_read = answer
+        elif request is self._read:
+            self._was_refused |= answer.status in MAY_MEAN_ABSENT
+
+    def usual(self) -> UsualAnswer:
+        first, second = self._to_writes[-2:]
+        return replace(UsualAnswer.of(first, second, self._to_read), refuses_missing_items=self._was_refused)
+
+
 class JourneyClient(Client):
     """One user of some journeys, which are known by their sources. An operation's value is a :class:`Written`.
 
@@ -46,7 +76,7 @@ class JourneyClient(Client):
     "your order was saved".
     """
 
-    functions = ("write", "look-up", "read", "list", "delete")
+    functions = ("write", "look-up", "read", "list", "items", "delete")
 
     def __init__(
         self,
@@ -57,9 +87,9 @@ class JourneyClient(Client):
         logins: Mapping[str, SharedLogin] | None = None,
         usual: Mapping[str, UsualAnswer] | None = None,
     ) -> None:
-        """By source, ``logins`` has the one that the clients of a process share for reading, and ``usual`` the answer
-        that has acknowledged the writes of the proof."""
-        self._usual = usual or {}
+        """By source, ``logins`` has the one that the clients of a process share for reading, and ``usual`` the answers
+        of the proof."""
+        self.usual = dict(usual or {})
         self._writers: dict[str, Session] = {}
         self._readers: dict[str, Session] = {}
         for source, file in files.items():
@@ -73,7 +103,8 @@ class JourneyClient(Client):
                 session.sign_in()
 
     def invoke(self, operation: Invocation) -> object:
-        """A write returns what it has captured; a read or a list, how many items show each value that it has met."""
+        """A write returns what it has captured; a read or a list, how many items show each value that it has met;
+        ``items``, all those of the list, or without one those of the read."""
         written: Written = operation.value
         names: Names = {"value": operation.key, **ids_of(written.value)}
         for name, captured in written.details.items():
@@ -81,42 +112,66 @@ class JourneyClient(Client):
             is_affected = isinstance(captured, str) and operation.key not in ("", written.value)
             names[name] = re.sub(written.value, operation.key, captured, flags=re.I) if is_affected else captured
         writer, reader = self._writers[written.terms.source], self._readers[written.terms.source]
+        usual = self.usual.get(written.terms.source)
         if operation.function == "write":
-            return _write(writer, names, self._usual.get(written.terms.source))
-        if operation.function == "look-up":
-            return _look_up(reader, names)
-        if operation.function == "delete":
-            writer.sign_in()
-            writer.play(writer.journey.delete, names)
-            return None
+            return _write(writer, names, usual)
+        is_early = written.acknowledged_s is not None and boot_s() < written.due_s
         try:
-            return _look(reader, operation, names)
-        except SessionLost:
-            return _look(reader, operation, names)
+            return _despite_expiry(partial(_repeatable, operation, names, writer, reader, usual))
+        except Refused:
+            if operation.function == "read" and is_early and (usual is None or usual.refuses_missing_items):
+                return Counter()  # the work in the background has not made the item yet
+            raise
+
+
+def _despite_expiry(requests: Callable[[], object]) -> object:
+    with suppress(SessionLost):
+        return requests()
+    try:
+        return requests()
+    except SessionLost as error:  # right after a login, so it is about the item
+        raise Refused(str(error)) from None
+
+
+def _repeatable(
+    operation: Invocation, names: Names, writer: Session, reader: Session, usual: UsualAnswer | None
+) -> object:
+    if operation.function == "look-up":
+        return _look_up(reader, names)
+    if operation.function == "delete":
+        writer.sign_in()
+        writer.play(writer.journey.delete, names)
+        return None
+    return _look(reader, operation, names, usual)
 
 
 def _write(session: Session, names: Names, usual: UsualAnswer | None) -> Names:
     journey = session.journey
     parts = journey.parts_of_write()
-    try:
-        session.sign_in()
-        session.play(parts.preparing, names)
-    except SessionLost:
-        session.sign_in()
-        session.play(parts.preparing, names)
-    # The rest is never repeated: behind a proxy that retries, even a refusal may follow work that was done.
+    _play_signed_in(session, parts.preparing, names, redirect_succeeds=True)
+    # These are never repeated: behind a proxy that retries, even a refusal may follow work that was done.
     *_, answer = session.play(parts.changing, names, redirect_succeeds=False)
     # With a 'body', the journey itself says what acknowledges a write.
     if usual is not None and parts.changing[-1].body is None and (why := usual.deviation(answer)):
         raise Failed(f"{parts.changing[-1].label}: {why}")
     try:
-        session.play(parts.finding, names, redirect_succeeds=False)
+        _play_signed_in(session, parts.finding, names, redirect_succeeds=False)
     except Failed as error:
         details = _details(journey, names)
         if not journey.kept_names() <= details.keys():
             details[NOT_LOOKED_UP] = 1
         raise NotLookedUp(str(error), details) from None
     return _details(journey, names)
+
+
+def _play_signed_in(session: Session, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool) -> None:
+    """Send requests that change nothing; once more, if the session has expired."""
+    try:
+        session.sign_in()
+        session.play(requests, names, redirect_succeeds=redirect_succeeds)
+    except SessionLost:
+        session.sign_in()
+        session.play(requests, names, redirect_succeeds=redirect_succeeds)
 
 
 def _details(journey: Journey, names: Names) -> Names:
@@ -135,12 +190,15 @@ def _look_up(session: Session, names: Names) -> Names | None:
     return _details(session.journey, names)
 
 
-def _look(session: Session, operation: Invocation, names: Names) -> Counter[str]:
-    lookup = session.journey.read if operation.function == "read" else session.journey.list_
-    assert lookup is not None
+def _look(session: Session, operation: Invocation, names: Names, usual: UsualAnswer | None) -> object:
+    lookup: Lookup = session.journey.read
+    if operation.function != "read":
+        lookup = session.journey.list_ or lookup
     session.sign_in()
     try:
-        pages = _new_items(_pages(session, lookup, names))
+        pages = _new_items(_pages(session, lookup, names, usual))
+        if operation.function == "items":
+            return [item for page in pages for item in page.new]
         return _find(pages, operation.key) if operation.function == "read" else _count(pages)
     except Unreadable as error:
         raise Failed(f"{lookup.label}: {error}") from None
@@ -201,7 +259,7 @@ def _count(pages: Iterator[_Page]) -> Counter[str]:
     return counts
 
 
-def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item]]:
+def _pages(session: Session, lookup: Lookup, names: Names, usual: UsualAnswer | None) -> Iterator[list[Item]]:
     """The items of each page."""
     paging = lookup.sent_names()
     is_counted = not paging.isdisjoint({"page", "offset"})
@@ -213,9 +271,11 @@ def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item
         answer = session.send(lookup, position, url)
         if _is_absent(session, lookup, answer, is_past_the_end=is_counted and page > 1):
             return
-        session.require_success(lookup, answer, position, redirect_succeeds=False)
+        _require_success(session, lookup, answer, position)
         items = answer.items(lookup.items, of_a_list=lookup is session.journey.list_)
         _refuse_login_page(session, answer, items)
+        if usual is not None and lookup.body is None and not (is_counted and page > 1):
+            _refuse_error_page(usual, answer, items)
         yield items
         offset += len(items)
         if is_counted:
@@ -232,6 +292,21 @@ def _pages(session: Session, lookup: Lookup, names: Names) -> Iterator[list[Item
         else:
             url = session.site.at_home(str(following), answer.url)
     raise Failed(f"it has more than {PAGES_MAX:,} pages")
+
+
+def _require_success(session: Session, lookup: Lookup, answer: Answer, names: Names) -> None:
+    try:
+        session.require_success(lookup, answer, names, redirect_succeeds=False)
+    except Failed as error:
+        if answer.status in MAY_MEAN_ABSENT and session.journey.names_the_write(lookup):
+            raise Refused(str(error)) from None
+        raise
+
+
+def _refuse_error_page(usual: UsualAnswer, answer: Answer, items: list[Item]) -> None:
+    """Some applications report errors with the status 200."""
+    if not any(values_in(item.text) for item in items) and (why := usual.error_in_read(answer)):
+        raise Refused(why)
 
 
 def _is_absent(session: Session, lookup: Lookup, answer: Answer, *, is_past_the_end: bool) -> bool:

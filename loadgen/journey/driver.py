@@ -9,12 +9,11 @@ import json
 import os
 import sys
 import threading
-from collections import defaultdict
+import time
 from collections.abc import Callable
 from contextlib import closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from random import Random
 
 import msgspec
 
@@ -23,28 +22,27 @@ from loadgen.custom import urls
 from loadgen.custom.driver import PATIENCE_S, SWEPT
 from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
-from loadgen.journey.answers import Answer
-from loadgen.journey.client import JourneyClient, terms_of
-from loadgen.journey.file import Journey, JourneyFile, Request
-from loadgen.journey.final_reads import FinalReads
+from loadgen.journey.client import AnswerLog, JourneyClient, terms_of
+from loadgen.journey.file import Journey, JourneyFile
 from loadgen.journey.proof import Proof, Unproven, send_setup
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.session import Listener, SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
 from loadgen.journey.usual_answer import UsualAnswer
+from loadgen.journey.verification import NotRestarted, Verification
 from loadgen.journey.visitor import Ledger, Visitor
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_ns, wait_out_error
-from reports.rundir.history import SWEEP
+from reports.rundir.history import SWEEP, SWEEP_PAST_CACHES
 
 SECRETS_VARIABLE = "BLACKSTART_JOURNEY_SECRETS"
 PROVED, PROGRESS, WRITES = "proof.jsonl", "progress.jsonl", "final-reads.json"
 """Files beside the orders. The first two go to the controller, and the last comes from it."""
+RESTART_WANTED, RESTARTED = "restart-wanted", "restarted.txt"
+"""The driver's request to restart callers and caches, and the controller's answer: why it has not, or nothing."""
+POLL_S = 0.05
 SIGNED_IN_AHEAD = 2
-REREAD_SHARE = 0.25
-"""Of the writes, so many are read twice. If writes and reads alternated, a round-robin balancer would send all writes
-to one of two replicas, and a fault of the other would hit only reads."""
 
 
 class Secrets(msgspec.Struct):
@@ -54,7 +52,7 @@ class Secrets(msgspec.Struct):
     captured: dict[str, dict[str, Value]] = {}
     """By source, what its setup has captured."""
     usual: dict[str, UsualAnswer] = {}
-    """By source, the answer that has acknowledged the writes of its proof."""
+    """By source, the successful answers of its proof."""
 
 
 class Proved(msgspec.Struct):
@@ -62,18 +60,6 @@ class Proved(msgspec.Struct):
     usual: dict[str, UsualAnswer] = {}
     setup_failures: list[str] = []
     problem: str = ""
-
-
-class AnswersTo:
-    """Collects the answers to one request."""
-
-    def __init__(self, request: Request) -> None:
-        self.heard: list[Answer] = []
-        self._request = request
-
-    def hear(self, request: Request, answer: Answer) -> None:
-        if request is self._request:
-            self.heard.append(answer)
 
 
 def ledger_of(orders: Orders, writer: str) -> Ledger:
@@ -84,22 +70,37 @@ def sweep(path: Path, new_visitor: Callable[[Ledger], Visitor], patience_s: floa
     """Do the final reads of all writes of a run, and leave their number for the controller."""
     wait_out_error()
     orders = read_orders(path)
-    by_source: defaultdict[str, list[Written]] = defaultdict(list)
-    for written in msgspec.json.decode(path.with_name(WRITES).read_bytes(), type=list[Written]):
-        by_source[written.terms.source].append(written)
+    writes = msgspec.json.decode(path.with_name(WRITES).read_bytes(), type=list[Written])
 
     def say(text: str) -> None:
         with path.with_name(PROGRESS).open("a") as file:
             print(json.dumps(text), file=file)
 
-    keys = answered = 0
+    verification = Verification(lambda _, ledger: new_visitor(ledger), orders.settle_s, patience_s, say)
     with closing(ledger_of(orders, SWEEP)) as ledger:
-        for writes in by_source.values():
-            reads = FinalReads(writes, partial(new_visitor, ledger), orders.settle_s, patience_s, say)
-            reads.run()
-            keys += len(reads.acknowledged)
-            answered += sum(reads.sightings[written.value] is not None for written in reads.acknowledged)
+        if orders.restarts_callers:
+            with closing(ledger_of(orders, SWEEP_PAST_CACHES)) as second:
+                results = verification.read_past_caches(writes, ledger, second, partial(await_restart, path))
+        else:
+            results = verification.read(writes, ledger)
+    keys = answered = 0
+    for reads in results:
+        reads.clean_up()
+        keys += len(reads.acknowledged)
+        answered += sum(reads.sightings[written.value] is not None for written in reads.acknowledged)
     path.with_name(SWEPT).write_text(json.dumps({"keys": keys, "answered": answered}))
+
+
+def await_restart(path: Path) -> None:
+    """Have the controller restart callers and caches. Raises :class:`NotRestarted`."""
+    answer = path.with_name(RESTARTED)
+    path.with_name(RESTART_WANTED).touch()
+    while not answer.exists():
+        time.sleep(POLL_S)
+    why_not = answer.read_text(encoding="utf-8")
+    answer.unlink()
+    if why_not:
+        raise NotRestarted(why_not)
 
 
 class JourneyDriver:
@@ -109,7 +110,6 @@ class JourneyDriver:
         self._path = path
         self._secrets = secrets
         self._site = Site(partial(read_orders, path))
-        self._random = Random(self.orders.seed)
         self._idle: list[JourneyClient] = []
         """The last one used goes first, so that no more of them log in than are busy at once."""
         self._logins = {source: SharedLogin() for source in self.orders.journeys}
@@ -132,10 +132,10 @@ class JourneyDriver:
                 try:
                     proved.captured[source], failures = send_setup(file, self._site)
                     proved.setup_failures += failures
-                    answers = AnswersTo(file.journey.parts_of_write().changing[-1])
+                    answers = AnswerLog(file.journey)
                     proofs.append(Proof(Visitor(self._client(answers.hear), ledger), source, file))
                     proofs[-1].run()
-                    proved.usual[source] = UsualAnswer.of(*answers.heard[-2:])
+                    proved.usual[source] = answers.usual()
                 except Unproven as why:
                     proved.problem = f"the journey {source} does not prove itself: {why}"
                     break
@@ -148,7 +148,7 @@ class JourneyDriver:
         """Write until :attr:`stopping` is set. Each journey and each URL gets an equal share of the rate."""
         orders = self.orders
         share = orders.rate / (len(self._files) + len(orders.urls))
-        read_back = ReadBack()
+        read_back = ReadBack(orders.unread_share, orders.seed)
         # Hashing a password takes long, and would spoil the latency of the first seconds.
         self._idle = [self._client() for _ in range(min(SIGNED_IN_AHEAD, orders.users))]
         for client in self._idle:
@@ -180,9 +180,7 @@ class JourneyDriver:
         visitor = Visitor(client, ledger, requests)
         with suppress(Failed):
             written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
-            if not self.stopping.is_set():
-                read_back.read(visitor, written)
-            if not self.stopping.is_set() and self._random.random() < REREAD_SHARE:
+            if not self.stopping.is_set() and read_back.chooses(written):
                 read_back.read(visitor, written)
         self._idle.append(client)
 

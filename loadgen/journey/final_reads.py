@@ -12,7 +12,7 @@ from typing import NamedTuple, TypeVar
 from blackstart.workload import Completion
 from loadgen.journey.list_gaps import lacking_in_between
 from loadgen.journey.read_back import witnessed_read
-from loadgen.journey.site import Failed
+from loadgen.journey.site import Failed, Refused
 from loadgen.journey.visitor import Visitor
 from loadgen.workloads.journey import Written
 from reports.phrases import counted, span
@@ -26,7 +26,8 @@ CROWDING_WRITES = 20
 """If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
 WITNESSES = 50
 """So many writes that are there must be found by a request, before it is believed that another is missing."""
-DISAGREEMENT = "it lacks writes that their reads show, between others that it has; if it has pages, give it 'next'"
+LACKS_IN_BETWEEN = "it lacks writes that their reads show, between others that it has; if it has pages, give it 'next'"
+LACKS_DESPITE_ROOM = "it lacks writes that their reads show, although it has room for more; a cache may hide their loss"
 NO_ID = "its id could not be looked up"
 
 T = TypeVar("T")
@@ -65,7 +66,8 @@ class FinalReads:
     ) -> None:
         self.acknowledged = [written for written in writes if written.acknowledged_s is not None]
         self.sightings: Sightings = {}
-        self._writes = list(writes)
+        self.writes = list(writes)
+        """With those that it makes itself."""
         self._terms = writes[0].terms
         self._settle_s = settle_s
         self._patience_s = patience_s
@@ -77,22 +79,28 @@ class FinalReads:
         self._ledger = self._visitors.queue[0].ledger
         self._answered_s = self._said_s = boot_s()
         self._witness: Written | None = None
+        self._refused: set[str] = set()
+        """The values whose latest read the application has answered with an error of its own."""
         self._on_shared_page: set[str] = set()
         self._held_back: dict[str, ReadFacts] = {}
         """By value, a miss that is recorded only once the read is known to have worked."""
 
     def run(self) -> None:
+        """Read the writes, and count their copies."""
         self._await([written for written in self.acknowledged if not written.lacks_details])
         if without_id := [written for written in self.acknowledged if written.lacks_details]:
-            self._await_background_work()
+            self._await_background_work(self.acknowledged)
             self._look_up(without_id)
         if self._held_back:
             self._settle_misses()
         if self._terms.listed:
-            self._await_background_work()
+            self._await_background_work(self.acknowledged)
             self._count_copies()
-        if self._terms.deleted:
-            self._delete()
+
+    def shows_all(self) -> bool:
+        """Only read the acknowledged writes. Returns whether all are there."""
+        self._await(self.acknowledged)
+        return all(self.sightings.values())
 
     def _await(self, pending: list[Written]) -> None:
         last_chance_s = boot_s() + self._settle_s
@@ -123,10 +131,16 @@ class FinalReads:
         return self._for_each(writes, self._read_one, "reading")
 
     def _read_one(self, visitor: Visitor, written: Written) -> bool:
+        self._refused.discard(written.value)
+        try:
+            return self._read_and_record(visitor, written)
+        except Refused:
+            self._refused.add(written.value)
+            raise
+
+    def _read_and_record(self, visitor: Visitor, written: Written) -> bool:
         if self._witness is not None:
             shown = witnessed_read(visitor, written, self._witness)
-            if shown is None:
-                raise Failed
             self._held_back.pop(written.value, None)
             return shown
         began_ns = boot_ns()
@@ -180,7 +194,7 @@ class FinalReads:
         began_ns = boot_ns()
         results = self._for_each(writes, look_up, "looking up")
         completed = {value: written for value, written in results.items() if written and not written.lacks_details}
-        self._writes = [completed.get(written.value, written) for written in self._writes]
+        self.writes = [completed.get(written.value, written) for written in self.writes]
         self._await(list(completed.values()))
         missing = [written for written in writes if written.value not in completed]
         is_reliable = bool(missing) and self._looks_up_all_others()
@@ -198,7 +212,7 @@ class FinalReads:
         They may also show only some of the values, or only a message that belongs to the writer's session.
         """
         new = self._write_anew(1)
-        present = [written for written in self._writes if self.sightings.get(written.value)]
+        present = [written for written in self.writes if self.sightings.get(written.value)]
         if not new or len(present) < 2:
             return False
         witnesses = [*present[:: 1 + len(present) // WITNESSES], *new]
@@ -224,58 +238,78 @@ class FinalReads:
         with suppress(Failed):
             for _ in range(count):
                 new.append(self._visitors.queue[-1].write(self._terms))
-        self._writes += new
+        self.writes += new
         self._await(new)
         return new
 
     def _why_not_whole(self, seen_before: set[str], new: Sequence[Written]) -> str:
-        counts = self._look_once("read", self._writes)
+        counts = self._look_once("read", self.writes)
         if counts is None or len(new) < CROWDING_WRITES:
             return "the page lacks values, and could not be tested with new ones"
         if seen_before.union(written.value for written in new) <= counts.keys():
             return ""
         return "the page shows only some of the values: give it 'next', or read each value by itself"
 
-    def _await_background_work(self) -> None:
+    def _await_background_work(self, writes: Sequence[Written]) -> None:
         """A job that is delivered again makes its second copy long after the first."""
-        due_s = max((written.due_s for written in self.acknowledged), default=0.0)
+        due_s = max((written.due_s for written in writes), default=0.0)
         while (left_s := due_s - boot_s()) > 0:
             self._progress(f"waiting {span(left_s)} for second copies, as long as 'within' allows the work to take")
             time.sleep(min(left_s, PAUSES_S[0]))
 
     def _count_copies(self) -> None:
         # What was not acknowledged has captured nothing, but its value may be enough to look for it.
-        writes = [written for written in self._writes if self._can_list(written)]
+        writes = [written for written in self.writes if self._can_list(written)]
         listing = self._list_patiently(writes)
-        readable = [written for written in listing.answered if self.sightings.get(written.value)]
-        if lacking := lacking_in_between(readable, listing.copies):
-            self._settle_disagreement(listing, lacking)
+        unsettled = [written for written in listing.answered if self._may_be_there(written)]
+        if listing.copies and any(written.value not in listing.copies for written in unsettled):
+            self._settle_disagreement(listing, unsettled)
         else:
             self._record(listing, listing.answered)
+
+    def _may_be_there(self, written: Written) -> bool:
+        return bool(self.sightings.get(written.value)) or written.value in self._refused
 
     def _can_list(self, written: Written) -> bool:
         has_details = written.acknowledged_s is not None and not written.lacks_details
         return has_details or not self._terms.list_needs_details
 
-    def _settle_disagreement(self, listing: Listing, lacking: Sequence[Written]) -> None:
-        """The list lacks writes that their own reads show, as a cache would after the store has lost them.
+    def _settle_disagreement(self, listing: Listing, unsettled: Sequence[Written]) -> None:
+        """The list lacks writes that their own reads do not call missing.
 
-        They are lost if new writes show that the list has room for all. Otherwise nobody can tell.
+        It may be cut off, which new writes show. Or the writes are lost, and their reads get an old copy from a cache,
+        or the error with which the application answers for what is missing.
         """
         new = self._write_anew(CROWDING_WRITES)
+        self._await_background_work(new)  # a cache may show them sooner
         again = self._list_patiently([*listing.answered, *new])
-        expected = {written.value for written in listing.answered if written.value in listing.copies}
-        expected.update(written.value for written in new)
-        if len(new) < CROWDING_WRITES or not expected <= again.copies.keys():
-            self._record(listing, [written for written in listing.answered if listing.copies.get(written.value, 0) > 1])
-            self._ledger.looked("list", lacking[0].value, listing.began_ns, Completion("fail", error=DISAGREEMENT))
+        # Not all of them: an application that drops writes drops some of these, too.
+        has_grown = 2 * sum(written.value in again.copies for written in new) > CROWDING_WRITES
+        has_room = has_grown and listing.copies.keys() <= again.copies.keys()
+        if has_room:
+            answered = {written.value for written in again.answered}
+            self._judge_whole_list(again, [written for written in unsettled if written.value in answered])
+        elif lacking_in_between(unsettled, listing.copies):
+            self._record_disagreement(listing, LACKS_IN_BETWEEN)
+        else:
+            self._record(listing, listing.answered)
+
+    def _judge_whole_list(self, listing: Listing, unsettled: Sequence[Written]) -> None:
+        lacking = [written for written in unsettled if written.value not in listing.copies]
+        is_refused = any(written.value in self._refused for written in lacking)
+        # A list of today's items lacks the oldest ones, too.
+        if lacking and not is_refused and not lacking_in_between(unsettled, listing.copies):
+            self._record_disagreement(listing, LACKS_DESPITE_ROOM)
             return
-        self._record(again, again.answered)
-        still_lacking = {written.value for written in again.answered} - again.copies.keys()
+        self._record(listing, listing.answered)
         for written in lacking:
-            if written.value in still_lacking:
-                self.sightings[written.value] = False  # nor is it deleted: its id may be somebody else's by now
-                self._ledger.looked("read", written.value, again.began_ns, Completion("ok", 0))
+            self.sightings[written.value] = False  # nor is it deleted: its id may be somebody else's by now
+            self._ledger.looked("read", written.value, listing.began_ns, Completion("ok", 0))
+
+    def _record_disagreement(self, listing: Listing, why: str) -> None:
+        """Only the duplicates of such a list are believed."""
+        self._record(listing, [written for written in listing.answered if listing.copies.get(written.value, 0) > 1])
+        self._ledger.looked("list", listing.answered[0].value, boot_ns(), Completion("fail", error=why))
 
     def _list_patiently(self, writes: Sequence[Written]) -> Listing:
         listing = Listing(boot_ns(), [], {})
@@ -315,10 +349,10 @@ class FinalReads:
             copies = listing.copies.get(written.value, 0)
             self._ledger.looked("list", written.value, listing.began_ns, Completion("ok", copies))
 
-    def _delete(self) -> None:
-        """Only what was just seen: after a loss, its id may belong to something else."""
-        present = [written for written in self._writes if self.sightings.get(written.value)]
-        if not present:
+    def clean_up(self) -> None:
+        """Delete what was just seen, if the journey says how. The id of a lost write may belong to something else."""
+        present = [written for written in self.writes if self.sightings.get(written.value)]
+        if not present or not self._terms.deleted:
             return
 
         def delete(visitor: Visitor, written: Written) -> bool:

@@ -107,7 +107,7 @@ class DeclaredWrites:
 
     def __init__(self, orders: Orders, host: str | None) -> None:
         self._classes: dict[str, type[locust.User]] = {}
-        self._read_back = ReadBack()
+        self._read_back = ReadBack(orders.unread_share, orders.seed)
         self._closing = ExitStack()
         self._ledger = ledger_of(orders, "journeys")
         self._closing.callback(self._ledger.close)
@@ -135,7 +135,9 @@ class DeclaredWrites:
         def acknowledged(details: dict[str, Any]) -> None:
             if unanswered:
                 self._ledger.end_write(unanswered.pop(), Completion("ok", details))
-                self._read_back.add(Written(value, terms, details, boot_s()))
+                written = Written(value, terms, details, boot_s())
+                if self._read_back.chooses(written):
+                    self._read_back.add(written)
 
         try:
             yield Write(value, acknowledged)

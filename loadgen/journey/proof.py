@@ -7,6 +7,7 @@ import shlex
 import time
 from collections.abc import Callable, Iterator, Sequence
 
+from blackstart.workload import Completion
 from loadgen.journey.client import terms_of
 from loadgen.journey.file import OF_A_WRITE, JourneyFile
 from loadgen.journey.session import Listener, Names, Session
@@ -14,7 +15,7 @@ from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Scope, without_secrets
 from loadgen.journey.visitor import Ledger, Visitor
 from loadgen.workloads.journey import Written, ids_of
-from reports.rundir.clock import boot_s
+from reports.rundir.clock import boot_ns, boot_s
 
 COMMAND_S = 120.0
 POLL_S = 0.2
@@ -27,6 +28,10 @@ Execute = Callable[[str, Sequence[str], float], tuple[int, str]]
 
 class Unproven(Exception):
     """A journey cannot tell a write that is there from one that is not. The text says what to change."""
+
+
+class Doubled(Unproven):
+    """The journey works, but the application has stored a write twice without any fault."""
 
 
 def run_commands(file: JourneyFile, execute: Execute) -> Iterator[str]:
@@ -120,7 +125,7 @@ class Proof:
             hint = "; if a redirect acknowledges it, give its 'status'" if re.search(r"HTTP 30\d$", str(error)) else ""
             raise Unproven(f"the write is not acknowledged: {error}{hint}") from None
         self.written.append(written)
-        self._say(f"the write of {value} is acknowledged")
+        self._say(f"the write of {written.value} is acknowledged")
         return written
 
     def _await(self, written: Written) -> None:
@@ -157,7 +162,12 @@ class Proof:
     def _count(self) -> None:
         """A list that is too short is no reason to refuse the journey: the verdict says what it has left untested."""
         latest = self.written[-1]
-        copies = self._visitor.look("list", latest, latest.value).get(latest.value, 0)
+        began_ns = boot_ns()
+        items = self._visitor.items_with(latest)
+        copies = len(items)
+        if copies > 1 and all(item.is_copy_of(items[0]) for item in items[1:]):
+            self._visitor.ledger.looked("list", latest.value, began_ns, Completion("ok", copies))
+            raise Doubled(f"{self._terms.request} stores one write {copies} times, even without a fault")
         if copies > 1:
             raise Unproven(f"the list shows one write {copies} times, even without a fault: check its 'items'")
         self._say("the list shows it once" if copies else "the list does not show it, so duplicates may go unseen")

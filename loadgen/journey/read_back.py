@@ -1,4 +1,7 @@
-"""Reads each acknowledged write during the load: at once, and then less and less often until it is seen or due."""
+"""Reads acknowledged writes during the load: at once, and then less and less often until they are seen or due.
+
+Some stay unread until the end. A read may put a write into a cache, which then shows it after the store has lost it.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import itertools
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from random import Random
 
 from blackstart.workload import Completion
 from loadgen.journey.site import Failed
@@ -19,8 +23,8 @@ PAUSE_MIN_S = 0.25
 BLIND = "it shows no value at all"
 
 
-def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) -> bool | None:
-    """Read a write and record the result; None if the read has failed.
+def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) -> bool:
+    """Read a write and record the result. Raises :class:`Failed`.
 
     A proxy says "not found" of everything while its application is down. So a miss counts as a failure unless the
     ``witness``, a write that has been seen, is found right after it; and then the read is repeated, in case the
@@ -35,7 +39,7 @@ def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) 
             shown = written.value in visitor.look("read", written, written.value)
     except Failed as error:
         visitor.ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
-        return None
+        raise
     visitor.ledger.looked("read", written.value, began_ns, Completion("ok", int(shown)))
     return shown
 
@@ -43,7 +47,9 @@ def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) 
 class ReadBack:
     """The writes that have not been seen yet. Thread-safe."""
 
-    def __init__(self) -> None:
+    def __init__(self, unread_share: float = 0.0, seed: int = 0) -> None:
+        self._unread_share = unread_share
+        self._random = Random(seed)
         self._waiting: list[tuple[float, int, Written]] = []
         self._order = itertools.count()
         self._changed = threading.Condition()
@@ -51,12 +57,20 @@ class ReadBack:
         self._witnesses: dict[str, Written] = {}
         """By source, a write that has been seen."""
 
+    def chooses(self, written: Written) -> bool:
+        """Whether to read a write during the load. All are read until one has shown that the read works."""
+        # At random: if writes and reads took turns, a round-robin balancer would send all writes to one replica.
+        return written.terms.source not in self._witnesses or self._random.random() >= self._unread_share
+
     def read(self, visitor: Visitor, written: Written) -> None:
         """Read a write now, and later again if it may still appear."""
         is_due = boot_s() >= written.due_s
         # A miss before that time counts for nothing anyway.
         witness = self._witnesses.get(written.terms.source) if is_due else None
-        if witnessed_read(visitor, written, witness):
+        is_shown = False
+        with suppress(Failed):
+            is_shown = witnessed_read(visitor, written, witness)
+        if is_shown:
             self._note_sighting(visitor, written)
         elif not is_due:
             age_s = boot_s() - written.due_s + written.terms.within_s
@@ -67,7 +81,7 @@ class ReadBack:
         if source in self._witnesses:
             return
         with suppress(Failed):
-            visitor.read(written, visitor.ledger.new_value(control=True))
+            visitor.without_load().read(written, visitor.ledger.new_value(control=True))
             self._witnesses[source] = written
 
     def add(self, written: Written, at_s: float = 0.0) -> None:

@@ -25,6 +25,10 @@ class NotSent(Failed, DidNotHappen):
     """There was no connection."""
 
 
+class Refused(Failed):
+    """The application has answered a read with an error of its own. Some do so for an item that does not exist."""
+
+
 class NotLookedUp(Failed):
     """A write was acknowledged, but a later request for its id has failed. ``details`` has what is known of it."""
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from loadgen.custom.recorder import Orders
-from loadgen.journey.client import JourneyClient, terms_of
+from loadgen.journey.client import AnswerLog, JourneyClient, terms_of
 from loadgen.journey.file import JourneyFile
 from loadgen.journey.proof import Execute, Proof, run_commands, send_setup
-from loadgen.journey.session import Listener
+from loadgen.journey.session import Listener, Names, SharedLogin
 from loadgen.journey.site import Site
+from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.visitor import Ledger, Visitor
 
 
@@ -30,6 +31,9 @@ class Trial:
         self._site = Site(orders)
         self._say = say
         self._listener = listener
+        self._captured: Names = {}
+        self._logins = {source: SharedLogin()}
+        self._usual: dict[str, UsualAnswer] = {}
         self.visitor: Visitor
 
     def prove(self, execute: Execute | None) -> None:
@@ -39,13 +43,24 @@ class Trial:
         """
         if execute is not None:
             self.setup_failures += run_commands(self._file, execute)
-        captured, failures = send_setup(self._file, self._site, self._listener)
+        self._captured, failures = send_setup(self._file, self._site, self._listener)
         self.setup_failures += failures
         source = self.terms.source
-        client = JourneyClient({source: self._file}, self._site, {source: captured}, self._listener)
+        answers = AnswerLog(self._file.journey, self._listener)
+        client = self._client(answers.hear)
         self.visitor = Visitor(client, Ledger(None))
         proof = Proof(self.visitor, source, self._file, self._say)
         try:
             proof.run()
         finally:
             proof.clean_up()
+        client.usual = self._usual = {source: answers.usual()}
+
+    def new_visitor(self, ledger: Ledger) -> Visitor:
+        """Another user of the proven journey."""
+        return Visitor(self._client(self._listener), ledger)
+
+    def _client(self, listener: Listener) -> JourneyClient:
+        source = self.terms.source
+        captured = {source: self._captured}
+        return JourneyClient({source: self._file}, self._site, captured, listener, self._logins, self._usual)

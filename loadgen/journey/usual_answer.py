@@ -1,4 +1,4 @@
-"""An application's answer to a successful write, to tell it from a refusal with the same status. Pure.
+"""An application's answers to a successful write and read, to tell them from errors with the same status. Pure.
 
 A form is refused by a redirect back to it, or by a page with an error. Some APIs report errors with the status 200.
 """
@@ -18,6 +18,7 @@ FORM_PAGES = ("new", "add", "create")
 """In the place of an id, these name the form."""
 ERROR_NAME = re.compile(r"err(ors?)?|error[-_]?\w+|fail(ed|ure)?", re.IGNORECASE)
 ERROR_ELEMENTS = (".error", ".errors", ".errorlist", ".errornote", ".alert-danger", ".alert-error", ".is-invalid")
+NOT_FOUND = re.compile(r"not[-_ ]?found|no such|not exist|no (results|matches)", re.IGNORECASE)
 
 
 class UsualAnswer(msgspec.Struct, frozen=True):
@@ -25,15 +26,27 @@ class UsualAnswer(msgspec.Struct, frozen=True):
     """The segments of the path that it redirects to, with :data:`ANY` for an id; None if that is not known."""
     signs_of_error: frozenset[str]
     """Those that it has although the write succeeds, such as a field ``error`` that says "none"."""
+    signs_in_a_read: frozenset[str] = frozenset()
+    """The same for a read that succeeds."""
+    refuses_missing_items: bool = False
+    """Whether a read has got an error for an item that was not there."""
 
     @classmethod
-    def of(cls, first: Answer, second: Answer) -> UsualAnswer:
-        """From the answers to two writes that were then read."""
+    def of(cls, first: Answer, second: Answer, read: Answer | None = None) -> UsualAnswer:
+        """From the answers to two writes, and to a read that has shown one of them."""
         signs = _signs_of_error(first) | _signs_of_error(second)
+        in_a_read = _signs_of_error(read) if read else frozenset()
         paths = _redirect(first), _redirect(second)
         if paths[0] is None or paths[1] is None or len(paths[0]) != len(paths[1]):
-            return cls(None, signs)
-        return cls(tuple(map(_common_segment, paths[0], paths[1])), signs)
+            return cls(None, signs, in_a_read)
+        return cls(tuple(map(_common_segment, paths[0], paths[1])), signs, in_a_read)
+
+    def error_in_read(self, answer: Answer) -> str:
+        """Why an answer that shows no value is an error; empty if it only says that there is none."""
+        signs = _signs_of_error(answer) - self.signs_in_a_read
+        if not signs or NOT_FOUND.search(answer.text):
+            return ""
+        return f"HTTP {answer.status} with {min(signs)}"
 
     def deviation(self, answer: Answer) -> str:
         """Why an answer does not acknowledge its write; empty if it does. The text quotes no value of the answer."""

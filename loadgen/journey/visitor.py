@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -15,8 +16,10 @@ from blackstart.client import Client, Invocation
 from blackstart.workload import Completion
 from loadgen.custom.encoding import JsonEncoding
 from loadgen.custom.recorder import OUTSIDE, Recorder
-from loadgen.journey.site import Failed, NotLookedUp
-from loadgen.workloads.journey import Journeys, Terms, Written
+from loadgen.journey.answers import Item
+from loadgen.journey.session import SessionLost
+from loadgen.journey.site import Failed, NotLookedUp, Refused
+from loadgen.workloads.journey import Journeys, Terms, Written, values_in
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CHANGE, JOURNEYS, REQUEST, HistoryWriter, Operation
 
@@ -91,10 +94,18 @@ class Visitor:
         self._requests = requests
 
     def write(self, terms: Terms, due_ns: int | None = None, value: str = "") -> Written:
-        written = Written(value or self.ledger.new_value(), terms, sent_s=boot_s())
+        """If the session has expired, it logs in again and writes a new value: the first may have been stored."""
+        with self._as_load(terms.request, due_ns):
+            try:
+                return self._write(terms, value or self.ledger.new_value())
+            except SessionLost:
+                return self._write(terms, self.ledger.new_value())
+
+    def _write(self, terms: Terms, value: str) -> Written:
+        written = Written(value, terms, sent_s=boot_s())
         number = self.ledger.begin_write(written.value, terms)
         try:
-            details = self._perform(Invocation("write", written.value, written), terms.request, due_ns)
+            details = self._perform("write", written)
         except NotLookedUp as error:
             self.ledger.end_write(number, Completion("ok", error.details))
             raise
@@ -111,32 +122,48 @@ class Visitor:
         try:
             is_shown = self.look("read", written, value).get(value, 0) > 0
         except Failed as error:
-            self.ledger.looked("read", value, began_ns, Completion("fail", error=str(error)))
-            raise
+            # For a value that nobody has written, an error is one way to say so.
+            if value == written.value or not isinstance(error, Refused):
+                self.ledger.looked("read", value, began_ns, Completion("fail", error=str(error)))
+                raise
+            is_shown = False
         self.ledger.looked("read", value, began_ns, Completion("ok", int(is_shown)))
         return is_shown
 
     def look(self, function: str, written: Written, value: str) -> Mapping[str, int]:
         """Read or list without a record in the ledger. With an empty ``value``, a read goes through all pages."""
-        counts: Mapping[str, int] = self._perform(Invocation(function, value, written), written.terms.read)
+        with self._as_load(written.terms.read):
+            counts: Mapping[str, int] = self.ledger.workload.perform(self._client, Invocation(function, value, written))
         return counts
 
     def look_up(self, written: Written) -> Written | None:
         """The write with the details that its finding requests give now; None if they do not show it."""
-        details = self.ledger.workload.perform(self._client, Invocation("look-up", written.value, written))
+        details = self._perform("look-up", written)
         return None if details is None else written._replace(details=details)
 
-    def delete(self, written: Written) -> None:
-        self.ledger.workload.perform(self._client, Invocation("delete", written.value, written))
+    def items_with(self, written: Written) -> list[Item]:
+        """The items of the list that show a write."""
+        return [item for item in self._perform("items", written) if written.value in values_in(item.text)]
 
-    def _perform(self, invocation: Invocation, route: str, due_ns: int | None = None) -> Any:
+    def delete(self, written: Written) -> None:
+        self._perform("delete", written)
+
+    def without_load(self) -> Visitor:
+        """A visitor with the same sessions, whose requests count as no load."""
+        return Visitor(self._client, self.ledger)
+
+    def _perform(self, function: str, written: Written) -> Any:
+        return self.ledger.workload.perform(self._client, Invocation(function, written.value, written))
+
+    @contextmanager
+    def _as_load(self, route: str, due_ns: int | None = None) -> Iterator[None]:
         if self._requests is None:
-            return self.ledger.workload.perform(self._client, invocation)
+            yield
+            return
         number = self._requests.invoke(OUTSIDE, REQUEST, route, due_ns=due_ns or boot_ns())
         try:
-            result = self.ledger.workload.perform(self._client, invocation)
+            yield
         except Failed as error:
             self._requests.complete(number, "unknown", error=str(error).removeprefix(f"{route}: "))
             raise
         self._requests.complete(number, "ok")
-        return result

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -22,11 +22,17 @@ from reports.checkers.promises.strikes import Strike, strikes_of
 from reports.checkers.workloads.journey import DUPLICATED, EXACTLY_ONCE, FATES, LATE, LOST, NEVER_FINISHED
 from reports.phrases import counted, every, listed, shortened
 from reports.rundir import CheckResult, Finding, RunDir
-from reports.rundir.history import CHANGE, JOURNEYS, QUERY, Operation
+from reports.rundir.history import CHANGE, JOURNEYS, QUERY, SWEEP_PAST_CACHES, Operation
 
 NAME = "journey"
 UNLISTED = "not-listed"
 """The count of acknowledged writes that were not tested for duplicates."""
+DOUBTS = "doubts"
+"""The count of reasons for which a check that has failed may have missed more. It is left out if there are none."""
+DISAGREEING = "disagreeing"
+"""The count of journeys of which some final reads succeed, while others fail or contradict them. Left out if 0."""
+READ_PAST_CACHES = "also after a restart of the callers and caches"
+CACHES_KEPT = "unless a cache that is filled on writing hides a loss"
 _WORDS = {
     LOST: ("was lost", "were lost"),
     DUPLICATED: ("was duplicated", "were duplicated"),
@@ -42,6 +48,8 @@ class Case(NamedTuple):
     write: Operation
     terms: Mapping[str, Any]
     shown_by: Operation
+    evident_ns: int
+    """When a read first showed that something was wrong with it."""
 
 
 @dataclass
@@ -67,20 +75,31 @@ def check_run(run: RunDir, history: History) -> CheckResult:
 def check(history: History, strikes: Sequence[Strike]) -> CheckResult:
     tallies = _tallies(history.operations)
     cases, doubts = [], []
+    disagreeing = 0
     for source, tally in tallies.items():
         # A proxy without its application says "not found" of everything.
         believed = [case for case in tally.cases if tally.was_seen_at_last or case.anomaly.kind == DUPLICATED]
         cases += believed
-        doubts += [f"{source}: {doubt}" for doubt in _doubts(tally, disbelieved=len(tally.cases) - len(believed))]
+        own_doubts = list(_doubts(tally, disbelieved=len(tally.cases) - len(believed)))
+        doubts += [f"{source}: {doubt}" for doubt in own_doubts]
+        disagreeing += bool(own_doubts) and tally.was_seen_at_last
+    second_reading = list(filter(_is_past_caches, history.operations))
+    for control in filter(_is_control, second_reading):
+        doubts.append(f"a cache may hide a loss, since the writes were not read again after a restart: {control.error}")
     if why := _why_unproven(history.operations, tallies):
         cases, doubts = [], [why]
     fates = Counter(case.anomaly.kind for case in cases)
     counts = {fate: fates[fate] for fate in FATES} | {UNLISTED: sum(tally.unlisted for tally in tallies.values())}
     acknowledged = sum(tally.acknowledged for tally in tallies.values())
     findings = [_finding(case, strikes, history.start_ns) for case in cases]
+    if disagreeing:
+        counts[DISAGREEING] = disagreeing
+    if findings and doubts:
+        counts[DOUBTS] = len(doubts)
+    fine = f"{all_there(acknowledged, counts)}, {READ_PAST_CACHES if second_reading else CACHES_KEPT}"
     result = conclude(
         NAME, history, acknowledged, findings,
-        unsure=shortened(doubts), fine=all_there(acknowledged, counts), bad=lambda _: _by_cause(findings),
+        unsure=shortened(doubts), fine=fine, bad=lambda _: _by_cause(findings),
     )  # fmt: skip
     carried = []
     for fate in FATES:
@@ -111,7 +130,12 @@ def _is_control(operation: Operation) -> bool:
     return operation.table == JOURNEYS and operation.key[-10:].startswith("0")
 
 
-def _tallies(operations: Iterable[Operation]) -> dict[str, Tally]:
+def _is_past_caches(operation: Operation) -> bool:
+    return operation.writer.startswith(SWEEP_PAST_CACHES)
+
+
+def _tallies(operations: Sequence[Operation]) -> dict[str, Tally]:
+    was_read_again = any(_is_past_caches(operation) and not _is_control(operation) for operation in operations)
     by_value: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         if operation.table == JOURNEYS:
@@ -121,17 +145,31 @@ def _tallies(operations: Iterable[Operation]) -> dict[str, Tally]:
         write = next((operation for operation in of_value if operation.op == CHANGE), None)
         if write is not None:
             terms = _terms(write.value)
-            _add(tallies[terms["source"]], write, terms, of_value)
+            _add(tallies[terms["source"]], write, terms, _without_misses_while_starting(of_value), was_read_again)
     return tallies
 
 
-def _add(tally: Tally, write: Operation, terms: Mapping[str, Any], operations: Sequence[Operation]) -> None:
-    calls = [_call(number, operation) for number, operation in enumerate(operations)]
+def _without_misses_while_starting(operations: Sequence[Operation]) -> list[Operation]:
+    """An application that shows a write only some time after Blackstart's own restart is not late."""
+    sightings = [operation for operation in operations if operation.op != CHANGE and int(operation.observed or 0)]
+    last_seen_ns = max((operation.invoked_ns for operation in sightings), default=0)
+    kept = []
+    for operation in operations:
+        is_early_miss = operation.observed == "0" and operation.invoked_ns < last_seen_ns
+        if not (is_early_miss and _is_past_caches(operation)):
+            kept.append(operation)
+    return kept
+
+
+def _add(
+    tally: Tally, write: Operation, terms: Mapping[str, Any], operations: Sequence[Operation], was_read_again: bool
+) -> None:
+    calls = [_call(number, operation, was_read_again) for number, operation in enumerate(operations)]
     sightings = [call for call in calls if call.f != "write" and call.value]
     tally.was_seen |= bool(sightings)
     tally.was_seen_at_last |= any(call.final and call.f == "read" for call in sightings)
     tally.has_list |= terms.get("listed", False)
-    tally.was_listed |= any(call.f == "list" and call.outcome == "ok" for call in calls)
+    tally.was_listed |= any(call.f == "list" and call.final and call.value in (0, 1) for call in calls)
     for operation in operations:
         if operation.error and operation is not write and operation.invoked_ns >= tally.last_error_ns:
             tally.last_error, tally.last_error_ns = operation.error, operation.invoked_ns
@@ -140,11 +178,20 @@ def _add(tally: Tally, write: Operation, terms: Mapping[str, Any], operations: S
     except Undecided as why:
         anomalies = []
         tally.doubts[str(why)] += 1
-    tally.cases += [Case(anomaly, write, terms, operations[anomaly.involved[-1]]) for anomaly in anomalies]
+    for anomaly in anomalies:
+        shown_by = operations[anomaly.involved[-1]]
+        evident_ns = shown_by.ended_ns
+        if anomaly.kind != DUPLICATED and not sightings:
+            evident_ns = _first_miss_ns(calls, write.ended_ns + round(terms.get("within_s", 0) * 1e9))
+        tally.cases.append(Case(anomaly, write, terms, shown_by, evident_ns))
     if write.outcome == "ok":
         tally.acknowledged += 1
         is_gone = any(anomaly.kind in (LOST, NEVER_FINISHED) for anomaly in anomalies)
         tally.unlisted += not is_gone and not any(call.f == "list" for call in sightings)
+
+
+def _first_miss_ns(calls: Sequence[Call], due_ns: int) -> int:
+    return min(call.ended_ns for call in calls if call.f == "read" and call.value == 0 and call.invoked_ns >= due_ns)
 
 
 @lru_cache(maxsize=256)
@@ -153,7 +200,7 @@ def _terms(recorded: str) -> Mapping[str, Any]:
     return dict(terms)
 
 
-def _call(number: int, operation: Operation) -> Call:
+def _call(number: int, operation: Operation, was_read_again: bool) -> Call:
     """As :func:`reports.histories.runs.calls_of` reads it, without the indexes that only an export needs."""
     value: Any = None
     if operation.op == CHANGE:
@@ -162,8 +209,12 @@ def _call(number: int, operation: Operation) -> Call:
         function = "list" if operation.op == QUERY else "read"
         if operation.observed is not None:
             value = int(operation.observed)
+    is_final = operation.is_final
+    is_miss = function == "read" and value == 0
+    if was_read_again and not is_miss:  # what the first reading has shown may have come from a cache
+        is_final = _is_past_caches(operation)
     times = (operation.invoked_ns, operation.ended_ns)
-    return Call(number, number, number, function, value, *times, operation.outcome, operation.key, operation.is_final)
+    return Call(number, number, number, function, value, *times, operation.outcome, operation.key, is_final)
 
 
 def _doubts(tally: Tally, disbelieved: int) -> Iterator[str]:
@@ -178,9 +229,10 @@ def _doubts(tally: Tally, disbelieved: int) -> Iterator[str]:
 
 
 def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
-    anomaly, write, terms, shown_by = case
+    anomaly, write, terms, shown_by, _ = case
     sent_s = (write.invoked_ns - start_ns) / 1e9
-    strike, when = _blamed(write, strikes)
+    is_before_faults = bool(strikes) and case.evident_ns < strikes[0].began_ns
+    strike, when = _blamed(write, () if is_before_faults else strikes)
     answer = "was acknowledged" if write.outcome == "ok" else "got no acknowledgement"
     return {
         "what": f"{terms['request']} of {write.key} at {sent_s:.2f} s, {when}, {answer}; {anomaly.what}",

@@ -67,6 +67,8 @@ OUTCOMES = frozenset({"ok", "fail", "unknown"})
 
 SWEEP = "sweep"
 """How the names of the closing sweep's writers begin."""
+SWEEP_PAST_CACHES = f"{SWEEP}-past-caches"
+"""The same for the second reading of a journey's writes, after callers and caches were restarted."""
 NO_ITEM = "-"
 ANY_ITEM = "*"
 UNTOLD = "\x00untold"

@@ -30,6 +30,7 @@ from chaos.playbook.questions import ADDRESS, Question, Url, Words, as_url
 from chaos.systems.external.exploring import Exploring
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import PASSWORD_VARIABLE
+from loadgen.custom.recorder import UNREAD_SHARE
 from loadgen.workloads import DEFAULT, playable, workload_named
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
@@ -166,6 +167,12 @@ class OwnLoad(Strict):
     settle: Duration = Field(
         default=10.0,
         description="the time that lagging nodes get before the final reads, and others before a write is lost",
+    )
+    unread: float = Field(
+        default=UNREAD_SHARE,
+        ge=0,
+        le=1,
+        description="the share of a journey's writes that are first read at the end, so that no read has cached them",
     )
 
     def client_from(self, directory: Path) -> str:

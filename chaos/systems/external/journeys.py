@@ -20,6 +20,7 @@ from blackstart.machine import Machine, MachineNode
 from blackstart.nodes import NodeRef
 from chaos.engine.system import Line, RunRecords
 from chaos.machines.errors import RuntimeFailed
+from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.external.file import OwnLoad
@@ -29,6 +30,7 @@ from loadgen.journey.driver import Proved, Secrets
 from loadgen.journey.file import JourneyFile
 from loadgen.journey.proof import run_commands
 from loadgen.journey.templates import Scope
+from loadgen.journey.verification import NotRestarted
 from loadgen.journey.visitor import writes_in
 from reports.checkers.journey import why_unproven
 from reports.phrases import distinct
@@ -85,9 +87,15 @@ class JourneyLoad(CustomLoad):
     """Proves the journeys before the load begins, and has every write read again at the end."""
 
     def __init__(
-        self, own: OwnLoad, cluster: Machine, prepared: Prepared, records: RunRecords, check: Callable[[], None]
+        self,
+        own: OwnLoad,
+        cluster: Machine,
+        prepared: Prepared,
+        records: RunRecords,
+        check: Callable[[], None],
+        restart_callers: Callable[[], None] | None = None,
     ) -> None:
-        """``check`` raises if the run is to stop."""
+        """``check`` raises if the run is to stop. Only a private copy has ``restart_callers``."""
         super().__init__(own, cluster, prepared, records, promises=None)
         self._files = read_journeys(own, self._beside)
         self._awaits_proof = declares_writes(own, self._beside)
@@ -96,7 +104,14 @@ class JourneyLoad(CustomLoad):
         for source, (journey, variables) in self._files.items():
             journeys[source] = journey.model_dump(mode="json", by_alias=True, exclude_unset=True)
             self._known.variables.update(variables)
-        self._orders = msgspec.structs.replace(self._orders, journeys=journeys)
+        self._orders = msgspec.structs.replace(
+            self._orders,
+            journeys=journeys,
+            unread_share=own.unread,
+            # Only a locustfile's own tasks write, so it cannot make the witnesses of a restart.
+            restarts_callers=bool(restart_callers and journeys),
+        )
+        self._restart_callers = restart_callers
         self._check = check
 
     def _secrets(self) -> dict[str, str]:
@@ -158,8 +173,23 @@ class JourneyLoad(CustomLoad):
                 check()
                 for line in progress.lines():
                     self._emit("note", text=json.loads(line))
+                self._restart_on_request()
 
             # The driver gives up by itself when nothing succeeds, and may have to await a long 'within'.
             swept = self._run_sweep([*argv, str(limit_s)], math.inf, look)
             look()
         return swept
+
+    def _restart_on_request(self) -> None:
+        request = self._directory / driver.RESTART_WANTED
+        if self._restart_callers is None or not request.exists():
+            return
+        request.unlink()
+        self._emit("note", text="restarting the copy's callers and caches, to read the writes again")
+        why_not = ""
+        try:
+            self._restart_callers()
+        except NotRestarted as error:
+            why_not = str(error)
+        self._update_orders()  # the containers may have new addresses
+        write_private(self._directory / driver.RESTARTED, why_not.encode(), durable=False)

@@ -240,6 +240,10 @@ class CustomLoad:
             self._given[path] = orders
             write_private(path, msgspec.json.encode(orders))
 
+    def _update_orders(self) -> None:
+        for path, given in list(self._given.items()):
+            self._give(path, self._orders_in(given.zone))
+
     def _address(self, name: str) -> str:
         """A node's address; empty if it is off, since the engine may reassign it to an unrelated container."""
         try:
@@ -250,8 +254,7 @@ class CustomLoad:
     def _follow(self) -> None:
         tails = [Tail(self._orders_in(zone).statistics) for zone in self._orders.zones]
         while not self._stopping.wait(2 * LOOK_S):
-            for path, given in list(self._given.items()):
-                self._give(path, self._orders_in(given.zone))
+            self._update_orders()
             for line in (json.loads(it) for statistics in tails for it in statistics.lines()):
                 self._lines[line["az"]].append(line)
                 self._emit("load", **{key: it for key, it in line.items() if key not in ("boot", "by_op", "latency")})

@@ -39,6 +39,7 @@ from chaos.systems.external.plug_in import call
 from chaos.systems.external.promises import history_checks, promises_of
 from chaos.systems.external.resolve import ResolvedTargets, system_on
 from loadgen.clients.base import PASSWORD_VARIABLE
+from loadgen.journey.verification import NotRestarted
 from reports.checkers.registry import checks
 from reports.rundir import CheckResult, Leftovers, read_events, read_history
 from reports.rundir.logs import TIMED
@@ -74,6 +75,8 @@ class ExternalSystem(InstrumentedSystem):
         self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
+        self.restart_callers: Callable[[], None] | None = None
+        """Set for a private copy. Raises :class:`~loadgen.journey.verification.NotRestarted`."""
         self._password = password
         self._secrets = secrets
         self._plug_in: System | None = None
@@ -142,7 +145,17 @@ class ExternalSystem(InstrumentedSystem):
         own = self.targets.load
         if own is None or not (own.journey or own.locustfile):
             return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises, self._password)
-        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check)
+        restart = self._restart_unwatched if self.restart_callers else None
+        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart)
+
+    def _restart_unwatched(self) -> None:
+        """The recovery is judged as it is now, since a restart mends much."""
+        assert self._health is not None
+        assert self.restart_callers is not None
+        if self.stop.requested:
+            raise NotRestarted("the run was stopped")
+        self._health.close()
+        self.restart_callers()
 
     def _await_health(self, health: TargetHealth) -> None:
         def well_within(limit_s: float, *, patient: bool) -> bool:

@@ -83,7 +83,7 @@ def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(beg
     shop.store("somebody else's order")
     day.load_until(lambda: len(shop.orders) > 20)
     assert day.check() == ("ok", {})
-    assert day.result.why.endswith("are there exactly once")
+    assert day.result.why.endswith("are there exactly once, unless a cache that is filled on writing hides a loss")
     assert list(shop.orders.values()) == ["somebody else's order"]
     routes = {operation.key for operation in load_operations(day.history().operations)}
     assert routes == {"POST /api/orders", "GET /api/orders/{id}"}
@@ -143,8 +143,8 @@ def test_without_a_list_the_result_says_that_duplicates_are_untested(begin, shop
 def test_a_list_that_shows_only_the_latest_loses_nothing_and_says_what_it_left_untested(begin):
     day = begin(API.replace("/api/orders, items: results", '/api/latest, items: "@"'))
     day.write(3)
-    assert day.check() == ("ok", {"not-listed": 2})
-    assert "the list lacks 2" in day.result.why
+    assert day.check() == ("ok", {"not-listed": 22})  # with those that have shown that it is cut off
+    assert "the list lacks 22" in day.result.why
 
 
 def test_a_read_that_shows_only_the_latest_proves_no_loss(begin, shop):
@@ -251,9 +251,6 @@ def test_a_lost_session_is_replaced_and_no_write_is_sent_twice(begin, shop, text
     written = day.write()
     shop.sessions.clear()
     day.read(written)
-    if text is API:
-        with pytest.raises(Failed, match="asks for a login"):
-            day.write()
     day.write()
     bodies = [body for method, _, _, body in shop.requests if method == "POST" and "note" in body]
     assert len(bodies) == len(set(bodies))
@@ -275,8 +272,8 @@ def test_a_redirect_to_the_login_acknowledges_nothing(begin, shop):
     )
     day.write()
     shop.sessions.clear()
-    with pytest.raises(Failed, match="asks for a login"):
-        day.write()
+    day.write()
+    assert [written.acknowledged_s is None for written in writes_in(day.history().operations)[-2:]] == [True, False]
     assert day.check()[0] == "ok"
 
 
@@ -305,7 +302,8 @@ def overwrite(shop, note):
             "is the same for each write",
         ),
         (API, overwrite, "a second write hides the first"),
-        (API, lambda shop, note: shop.store(note) and shop.store(note), "shows one write 2 times"),
+        (API, lambda shop, note: shop.store(note) and shop.store(note), "stores one write 2 times"),
+        (API, lambda shop, note: shop.store(f"New: {note}") and shop.store(note), "check its 'items'"),
         (API, lambda shop, note: threading.Timer(0.1, shop.store, [note]).start() or 1, "raise the read's 'within'"),
         (API.replace("json: id", "json: number"), None, "has no 'id' to capture"),
         (API.replace("items: results", "items: '#orders li'"), None, "does not fit the JSON"),

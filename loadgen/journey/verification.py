@@ -1,0 +1,106 @@
+"""Looks for the writes of all journeys after the load; on a private copy, once more past the caches.
+
+A cache that is filled on writing shows a lost write to every read. So after the first reading, the callers and caches
+are restarted, and everything is read again. That restart might lose data by itself, which would not be the fault's
+doing. Witnesses tell: they are written just before it, and unless they outlast it, the second reading is left out.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from blackstart.workload import Completion
+from loadgen.journey.final_reads import FinalReads
+from loadgen.journey.site import Failed
+from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.workloads.journey import Terms, Written
+from reports.rundir.clock import boot_ns, boot_s
+
+WITNESSES = 2
+RETRY_S = 0.25
+"""After a write that has failed, as each connection of a pool may have to once."""
+FIRST_PATIENCE_S = 5.0
+"""For requests that fail before the restart, which may well mend them."""
+
+
+class NotRestarted(Exception):
+    """The callers and caches have not been restarted, or not without harm. The text says why."""
+
+
+@dataclass
+class Verification:
+    """The times are those of :class:`FinalReads`."""
+
+    new_visitor: Callable[[str, Ledger], Visitor]
+    """Makes a user of a source."""
+    settle_s: float
+    patience_s: float
+    say: Callable[[str], None]
+
+    def read(self, writes: Iterable[Written], ledger: Ledger) -> list[FinalReads]:
+        """Read all writes once. Returns the result for each source."""
+        return self._read(writes, ledger, self.patience_s)
+
+    def read_past_caches(
+        self, writes: Iterable[Written], ledger: Ledger, second_ledger: Ledger, restart: Callable[[], None]
+    ) -> list[FinalReads]:
+        """Read all writes before and after a ``restart``, which may raise :class:`NotRestarted`. Returns the results
+        of the last reading. If that is the first, the second ledger has the reason, as a control that has failed."""
+        first = self._read(writes, ledger, min(self.patience_s, FIRST_PATIENCE_S))
+        try:
+            self._restart_harmlessly([reads.writes[0].terms for reads in first], restart)
+        except NotRestarted as why:
+            control = second_ledger.new_value(control=True)
+            second_ledger.looked("read", control, boot_ns(), Completion("fail", error=str(why)))
+            return first
+        return self.read([written for reads in first for written in reads.writes], second_ledger)
+
+    def _read(self, writes: Iterable[Written], ledger: Ledger, patience_s: float) -> list[FinalReads]:
+        by_source: defaultdict[str, list[Written]] = defaultdict(list)
+        for written in writes:
+            by_source[written.terms.source].append(written)
+        results = [self._final_reads(of_source, ledger, patience_s) for of_source in by_source.values()]
+        for reads in results:
+            reads.run()
+        return results
+
+    def _final_reads(self, writes: Sequence[Written], ledger: Ledger, patience_s: float) -> FinalReads:
+        new_visitor = partial(self.new_visitor, writes[0].terms.source, ledger)
+        return FinalReads(writes, new_visitor, self.settle_s, patience_s, self.say)
+
+    def _restart_harmlessly(self, journeys: Sequence[Terms], restart: Callable[[], None]) -> None:
+        try:
+            witnesses = list(map(self._write_witnesses, journeys))
+        except NotRestarted:
+            restart()  # an application that never reconnects takes writes again afterwards
+            witnesses = list(map(self._write_witnesses, journeys))
+        restart()
+        for writes in witnesses:
+            if not self._final_reads(writes, Ledger(None), self.patience_s).shows_all():
+                raise NotRestarted(f"the latest writes of {writes[0].terms.source} cannot be read after the restart")
+
+    def _write_witnesses(self, terms: Terms) -> list[Written]:
+        witnesses = write_some(self.new_visitor(terms.source, Ledger(None)), terms, WITNESSES, FIRST_PATIENCE_S)
+        if len(witnesses) < WITNESSES:
+            raise NotRestarted(f"{terms.source} cannot write")
+        if terms.within_s:
+            # This awaits the work in the background. The other witness stays out of the caches.
+            self._final_reads(witnesses[-1:], Ledger(None), terms.within_s).shows_all()
+        return witnesses
+
+
+def write_some(visitor: Visitor, terms: Terms, count: int, patience_s: float) -> list[Written]:
+    """Make acknowledged writes. Returns fewer if they keep failing for ``patience_s``."""
+    writes: list[Written] = []
+    give_up_s = boot_s() + patience_s
+    while len(writes) < count and boot_s() < give_up_s:
+        try:
+            writes.append(visitor.write(terms))
+            give_up_s = boot_s() + patience_s
+        except Failed:
+            time.sleep(RETRY_S)
+    return writes

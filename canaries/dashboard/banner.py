@@ -84,7 +84,7 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
             return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
         firing = [alarm for alarm in firing if alarm.name not in state.watchdog_alarms]
         if conditions := [alarm for alarm in firing if alarm.name in state.services.condition_alarms]:
-            worst = next((alarm for alarm in conditions if alarm.name.startswith("data-lost")), conditions[0])
+            worst = next((alarm for alarm in conditions if alarm.name.startswith("data-")), conditions[0])
             return Banner("bad", "Alarm", own_sentence(firing), sentence(f"at {worst.az}, {worst.why}"))
         said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing, each_of(state))
         if not faults and lately.window.overall() == 1 and all(map(lately.window.of_zone, zones_of(state))):

@@ -12,22 +12,27 @@ from canaries.alarms import AlarmChange, Rule
 from canaries.config import Endpoint
 from canaries.watchdog import SwitchedAlarm
 
-Kind = Literal["data-lost", "certificate-expires", "write-limit"]
+Kind = Literal["data-lost", "data-unreadable", "data-duplicated", "certificate-expires", "write-limit"]
 """The alarm of an endpoint is called ``KIND-ENDPOINT``."""
+OF_DATA: Final[tuple[Kind, ...]] = ("data-lost", "data-unreadable", "data-duplicated")
 SUMMARIES: Final[dict[Kind, str]] = {
     "data-lost": "Writes that were acknowledged are missing. The canaries' log says of which time.",
+    "data-unreadable": "Old writes cannot be read, although new ones can. They may be lost.",
+    "data-duplicated": "The service has stored a write more than once.",
     "certificate-expires": "The certificate expires soon.",
     "write-limit": "The canary has reached its limit, and writes no more.",
 }
 CLEARED: Final[dict[Kind, str]] = {
     "data-lost": "no more data has been found to be lost",
+    "data-unreadable": "no more old writes have been found to be unreadable",
+    "data-duplicated": "no more duplicates have been found",
     "certificate-expires": "the certificate is valid for long enough",
     "write-limit": "the canary writes again",
 }
 
 
 class ConditionRule(Rule):
-    """The rule of an alarm that only a canary's word switches."""
+    """An alarm rule that fires and clears when a canary reports a condition, instead of by windows."""
 
 
 def _kinds_of(endpoint: Endpoint) -> Iterator[Kind]:
@@ -36,7 +41,9 @@ def _kinds_of(endpoint: Endpoint) -> Iterator[Kind]:
         yield "certificate-expires"
     if "write" in operations:
         yield "data-lost"
+        yield "data-unreadable"
     if "write" in operations and endpoint.url.startswith("http"):  # a client overwrites its keys
+        yield "data-duplicated"
         yield "write-limit"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, Final
@@ -12,25 +13,28 @@ from typing import Any, Final
 from blackstart.client import Invocation
 from canaries.services.ledger import Ledger, Write
 from canaries.services.orders import JourneyOrders
-from canaries.services.probing import Failure, Outcome
-from canaries.services.store import Store
+from canaries.services.probing import Failure, IdUnknown, Outcome, SessionExpired
+from canaries.services.store import Listing, Store
 from loadgen.custom.recorder import UNANSWERED, Orders
 from loadgen.journey import visitor
 from loadgen.journey.answers import Answer
 from loadgen.journey.client import JourneyClient, terms_of
 from loadgen.journey.file import JourneyFile, Request, parse
-from loadgen.journey.proof import GRACE_S, POLL_S, Proof, Unproven, send_setup
-from loadgen.journey.session import SharedLogin
-from loadgen.journey.site import Failed, NotSent, Site
-from loadgen.workloads.journey import Written
+from loadgen.journey.proof import GRACE_S, POLL_S, Doubled, Proof, Unproven, send_setup
+from loadgen.journey.session import SessionLost, SharedLogin
+from loadgen.journey.site import Failed, NotLookedUp, NotSent, Site
+from loadgen.journey.usual_answer import UsualAnswer
+from loadgen.workloads.journey import Written, values_in
 
 PROOF_S: Final = 30.0
 """For each request of the proof. The first one may wake the application up."""
 USERS_MAX: Final = 16
 """Idle ones, each with its session."""
+UNCONFIRMED_MAX: Final = 100
 REFUSALS_MAX: Final = 5
 SETUP_AGAIN_S: Final = 600.0
 """After so many refused writes in a row the setup is sent again, but no more often: its user or token may be gone."""
+_FAILURES: Final[dict[type[Failed], type[Failure]]] = {SessionLost: SessionExpired, NotLookedUp: IdUnknown}
 
 
 class _User:
@@ -43,6 +47,9 @@ class _User:
         """Of the latest answer; 0 without one."""
         self.has_written = False
         """Whether a request of the journey's write that may change something has been answered."""
+        self.answer: Answer | None = None
+        """The latest to a read, or to the request that acknowledges a write."""
+        self._finding = file.journey.parts_of_write().finding
         self.site = Site(self._orders)
         self._host = orders.host
         self._changing = [request for request in file.journey.write if request.method != "GET"] or file.journey.write
@@ -57,11 +64,40 @@ class _User:
 
     def _hear(self, request: Request, answer: Answer) -> None:
         self.status = answer.status
+        if not any(request is finding for finding in self._finding):
+            self.answer = answer
         self.has_written |= any(request is changing for changing in self._changing)
+
+
+class _UsualAnswers:
+    """Learns what success looks like from the first two writes that a read shows. It does so at each start, since the
+    application changes over the months. Thread-safe."""
+
+    def __init__(self) -> None:
+        self.learnt: UsualAnswer | None = None
+        self._unconfirmed: dict[str, Answer] = {}
+        self._confirmed: list[Answer] = []
+        self._lock = threading.Lock()
+
+    def note(self, function: str, value: str, answer: Answer) -> None:
+        with self._lock:
+            if self.learnt is not None:
+                return
+            if function == "write":
+                self._unconfirmed[value] = answer
+            elif function == "read" and value in self._unconfirmed and value in values_in(answer.text):
+                self._confirmed.append(self._unconfirmed.pop(value))
+            if len(self._unconfirmed) > UNCONFIRMED_MAX:
+                del self._unconfirmed[next(iter(self._unconfirmed))]
+            if len(self._confirmed) == 2:
+                self.learnt = UsualAnswer.of(self._confirmed[0], self._confirmed[1], answer)
+                self._unconfirmed.clear()
 
 
 class JourneyStore(Store):
     """``limit_s`` covers all requests of a write, a read or a deletion, with a login."""
+
+    may_cache = True
 
     def __init__(self, orders: JourneyOrders, ledger: Ledger, limit_s: float) -> None:
         self._file = parse(orders.text, orders.source, orders.variables)
@@ -72,6 +108,15 @@ class JourneyStore(Store):
         self.deletes = bool(journey.delete)
         self.deletes_by_value = not any(request.names() & journey.captured_by_write() for request in journey.delete)
         self.reads_one_list = "read" in self._terms.shared
+        self.counts_copies = journey.list_ is not None
+        self.has_list = self.counts_copies or (self.reads_one_list and journey.read.items is not None)
+        self.lists_all_at_once = not journey.names_the_write(journey.list_ or journey.read)
+        self.blind_spots = (
+            "a cache that is filled on writing can hide a loss, and without a 'list' duplicates go unseen"
+        )
+        if self.counts_copies:
+            self.blind_spots = "beyond what its 'list' shows, a cache can hide a loss, and duplicates go unseen"
+        self._usual = _UsualAnswers()
         self._orders = orders
         self._ledger = ledger
         self._limit_s = limit_s
@@ -93,7 +138,8 @@ class JourneyStore(Store):
         user = visitor.Visitor(client, self._values)
         proof = Proof(user, source, self._file)
         try:
-            proof.run()
+            with suppress(Doubled):  # the journey works, and its alarm will say so
+                proof.run()
         except Unproven as why:
             raise Failure("wrong", "; ".join([str(why), *(f"setup: {failure}" for failure in failures)])) from None
         finally:
@@ -161,8 +207,15 @@ class JourneyStore(Store):
     def holds(self, write: Write) -> bool:
         return write.value in self._invoke("read", write)
 
+    def listing(self, write: Write) -> Listing:
+        items = self._invoke("items", write)
+        return Listing(Counter(value for item in items for value in values_in(item.text)), len(items))
+
     def can_find(self, write: Write) -> bool:
         return self._file.journey.kept_names() <= write.details.keys()
+
+    def can_list(self, write: Write) -> bool:
+        return self.can_find(write) or not self._terms.list_needs_details
 
     def delete(self, write: Write) -> None:
         self._invoke("delete", write)
@@ -170,12 +223,18 @@ class JourneyStore(Store):
     def _invoke(self, function: str, write: Write) -> Any:
         written = Written(write.value, self._terms, write.details)
         with self._user(write.setup) as user:
+            if self._usual.learnt is not None:
+                user.client.usual = {self._orders.source: self._usual.learnt}
             try:
-                return user.client.invoke(Invocation(function, write.value, written))
+                result = user.client.invoke(Invocation(function, write.value, written))
             except KeyError as missing:  # the journey was changed after the setup or this write
                 raise Failure("fail", f"{missing} was not captured") from None
             except Failed as error:
-                raise Failure(_outcome_of(error, user), str(error), user.status) from None
+                kind = _FAILURES.get(type(error), Failure)
+                raise kind(_outcome_of(error, user), str(error), user.status) from None
+            if user.answer is not None:
+                self._usual.note(function, write.value, user.answer)
+            return result
 
     @contextmanager
     def _user(self, setup: Mapping[str, Any]) -> Iterator[_User]:

@@ -40,6 +40,8 @@ class Write(msgspec.Struct, kw_only=True):
     due: float = 0.0
     """When it is next attended to. Until then it is neither deleted nor overwritten."""
     failures: int = 0
+    stays_unread: bool = False
+    """Whether it is first read at its age, so that no read has put it into a cache."""
 
 
 class Facts(msgspec.Struct, kw_only=True):
@@ -53,6 +55,8 @@ class Facts(msgspec.Struct, kw_only=True):
     loss: str = ""
     """The latest, in words."""
     loss_found: float = 0.0
+    findings: dict[str, tuple[str, float]] = {}
+    """The same for the other alarms about data, by their kind."""
 
 
 @contextmanager

@@ -24,6 +24,14 @@ class Failure(Exception):
         self.status = status
 
 
+class SessionExpired(Failure):
+    """The service has answered a write by asking for a login."""
+
+
+class IdUnknown(Failure):
+    """The service has acknowledged a write, but the request that looks up its id has failed."""
+
+
 class Recorder:
     """The canary's record. Thread-safe."""
 

@@ -13,7 +13,9 @@ from contextlib import suppress
 from typing import Final
 
 from canaries.config import Endpoint
+from canaries.services.conditions import OF_DATA, Kind
 from canaries.services.ledger import Ledger, Write
+from canaries.services.list_survey import ListSurvey
 from canaries.services.orders import Writing
 from canaries.services.probing import Failure, Recorder
 from canaries.services.store import Store
@@ -28,6 +30,8 @@ ALARM_S: Final = 900.0
 """Lost data does not come back, so its alarm clears when no more has been found for so long."""
 LEFT_MAX: Final = 1000
 """The default limit for writes that could not be deleted."""
+SURVEY_S: Final = 30.0
+"""The list is read so often, or twice within the shortest age."""
 EXPIRY_MARGIN: Final = 0.9
 """A write counts for this share of its life: servers round, and their clocks differ."""
 
@@ -53,6 +57,10 @@ class Rechecks:
         self._turn = threading.Lock()
         self._missing_since: float | None = None
         self._noted_at = -ALARM_S
+        self._list = ListSurvey(store)
+        self._survey_due = 0.0
+        self._duplicated: set[str] = set()
+        """The values of the latest survey, whose second copies are counted."""
         for write in ledger.writes():  # the user may have taken an age away since the last start
             write.ages_s = [age_s for age_s in write.ages_s if age_s in orders.ages_s]
             if write.acknowledged is not None and not write.ages_s:
@@ -64,13 +72,14 @@ class Rechecks:
         return self._ledger.facts.left + stuck >= (self._orders.limit or LEFT_MAX)
 
     def must_show(self, write: Write) -> bool:
+        return self._must_exist(write) and self._store.can_find(write)
+
+    def _must_exist(self, write: Write) -> bool:
         """Whether a write is acknowledged, old enough to be visible, and too young to have expired."""
         now, expires_s = time.time(), self._orders.expires_s
         if write.acknowledged is None or now < write.acknowledged + self._store.within_s:
             return False
-        if expires_s is not None and now >= write.sent + EXPIRY_MARGIN * expires_s:
-            return False
-        return self._store.can_find(write)
+        return expires_s is None or now < write.sent + EXPIRY_MARGIN * expires_s
 
     def attend(self) -> None:
         """Work through the writes that are due, unless another thread does."""
@@ -78,6 +87,7 @@ class Rechecks:
             return
         try:
             self._follow_clock()
+            self._survey_list()
             due = [write for write in self._ledger.writes() if write.due <= time.time()]
             for write in sorted(due, key=lambda write: write.due):
                 if self._stopping.is_set() or not self._attend_to(write):
@@ -177,12 +187,46 @@ class Rechecks:
         if self._store.reads_one_list:
             lost = [write for write in lost if write is first or any(other.sent < write.sent for other in kept)]
         self._missing_since = None
+        self._record_loss(lost, kept)
+
+    def _record_loss(self, lost: Sequence[Write], kept: Sequence[Write]) -> None:
         self._ledger.facts.loss = describe_loss(lost, kept)
         self._ledger.facts.loss_found = time.time()
         self._ledger.save_facts()
         # They are not deleted: their ids may be somebody else's by now.
         for write in lost:
             self._ledger.remove(write)
+
+    def _survey_list(self) -> None:
+        if not self._store.has_list or time.monotonic() < self._survey_due:
+            return
+        writes = list(filter(self._belongs_in_list, self._ledger.writes()))
+        if not writes:
+            return
+        self._survey_due = time.monotonic() + min([SURVEY_S, *(age_s / 2 for age_s in self._orders.ages_s)])
+        try:
+            lost, shown, duplicated = self._list.run(writes)
+        except Failure as failure:
+            self._note(f"its list cannot be read, so duplicates may go unseen: {failure}")
+            return
+        if lost and self._orders.ages_s:
+            self._record_loss(lost, shown)
+        for value in sorted(duplicated.keys() - self._duplicated):
+            self._ledger.count_left(duplicated[value] - 1)  # a deletion removes only one copy
+            self._record_finding("data-duplicated", f"the list shows the write of {value} {duplicated[value]} times")
+        self._duplicated = set(duplicated)
+
+    def _belongs_in_list(self, write: Write) -> bool:
+        if write.setup != (self._ledger.facts.setup or {}):
+            return False  # another user may have another list
+        if self._orders.ages_s and not write.ages_s:
+            return False  # it may have been deleted, by a request whose answer was lost
+        return self._must_exist(write) and self._store.can_list(write)
+
+    def _record_finding(self, kind: Kind, why: str) -> None:
+        with self._ledger.lock:
+            self._ledger.facts.findings[kind] = why, time.time()
+            self._ledger.save_facts()
 
     # Letting go.
 
@@ -227,23 +271,32 @@ class Rechecks:
         if failure.outcome == "fail" or not self._is_answering(write):
             return False
         write.failures += 1
-        if write.failures >= FAILURES_MAX:
-            self._give_up(write, str(failure))
+        if write.failures < FAILURES_MAX:
+            return True
+        # Some applications answer with an error for what is missing. But an earlier setup's token may have expired.
+        if write.ages_s and write.setup == (self._ledger.facts.setup or {}):
+            why = f"the write of {moment(write.sent)} cannot be read, although others can: {failure}"
+            self._record_finding("data-unreadable", why)
+        self._give_up(write, str(failure))
         return True
 
     def _give_up(self, write: Write, why: str) -> None:
         self._ledger.remove(write)
         if self._store.deletes:
             self._ledger.count_left(1)
+        self._note(f"the write of {moment(write.sent)} is given up: {why}")
+
+    def _note(self, text: str) -> None:
         if time.monotonic() >= self._noted_at + ALARM_S:
             self._noted_at = time.monotonic()
-            text = f"endpoint {self._orders.name}: the write of {moment(write.sent)} is given up: {why}"
-            self._recorder.event("note", text=text)
+            self._recorder.event("note", text=f"endpoint {self._orders.name}: {text}")
 
     def _report(self) -> None:
         facts, name = self._ledger.facts, self._orders.name
-        is_recent = time.time() < facts.loss_found + ALARM_S
-        self._recorder.condition(name, "data-lost", facts.loss if is_recent else "")
+        findings = {"data-lost": (facts.loss, facts.loss_found), **facts.findings}
+        for kind in OF_DATA:
+            why, found = findings.get(kind, ("", 0.0))
+            self._recorder.condition(name, kind, why if time.time() < found + ALARM_S else "")
         why = "the canary has left as many writes in the service as its limit allows, and writes no more"
         self._recorder.condition(name, "write-limit", why if self.is_at_limit else "")
 

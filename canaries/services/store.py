@@ -3,8 +3,19 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from canaries.services.ledger import Write
+
+
+class Listing(NamedTuple):
+    """What a service's list shows."""
+
+    copies: Mapping[str, int]
+    """By value."""
+    length: int
+    """With other people's items."""
 
 
 class Store(ABC):
@@ -22,6 +33,16 @@ class Store(ABC):
     reads_one_list = False
     """Whether all writes are looked for in one list, which may show only the latest."""
     reads_consume = False
+    may_cache = False
+    """Whether a read may leave a copy that later reads get instead."""
+    blind_spots = ""
+    """What the canary cannot exclude, as a clause."""
+    has_list = False
+    """Whether :meth:`listing` works."""
+    counts_copies = False
+    """Whether two items with one value are a duplicate."""
+    lists_all_at_once = False
+    """Whether the list is the same for all writes, and no search for one."""
 
     def take_notes(self) -> list[str]:
         """What it has done by itself since the last call, and the user should know."""
@@ -46,6 +67,13 @@ class Store(ABC):
     def can_find(self, write: Write) -> bool:
         """Whether a write can be looked for. One that was not acknowledged may lack its id."""
         return True
+
+    def can_list(self, write: Write) -> bool:
+        return self.can_find(write)
+
+    def listing(self, write: Write) -> Listing:
+        """The list that should show a write."""
+        return Listing({}, 0)
 
     def delete(self, write: Write) -> None:
         raise NotImplementedError

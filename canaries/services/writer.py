@@ -8,17 +8,20 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from random import Random
 from typing import Final
 
 from canaries.config import Endpoint
 from canaries.services.ledger import Ledger, Write, opened
 from canaries.services.orders import ClientOrders, JourneyOrders, Writing
-from canaries.services.probing import Failure, Recorder
+from canaries.services.probing import Failure, IdUnknown, Recorder, SessionExpired
 from canaries.services.rechecks import Rechecks
 from canaries.services.store import Store
 
 SAMPLE: Final = 100
 """So many writes at most are held for each age."""
+UNREAD_SHARE: Final = 0.25
+"""Of these, so many are first read at their age."""
 UNSURE_S: Final = 900.0
 """A write without an answer may still take effect, so its key is not used again for so long. TCP gives up by then."""
 UNSURE_MAX: Final = 1000
@@ -62,12 +65,14 @@ class WritingCanary:
         """Until then a write may be read back."""
         self._rechecks = Rechecks(orders, endpoint, store, ledger, recorder, stopping)
         self._stopping = stopping
+        self._random = Random(orders.name)
 
     def round(self) -> None:
         write = self._write()
         for note in self._store.take_notes():
             self._recorder.event("note", text=f"{self._endpoint.az}: {note}")
-        if self._store.within_s or (write is None and not self._store.reads_consume):
+        is_for_reading = write is not None and not write.stays_unread
+        if self._store.within_s or not (is_for_reading or self._store.reads_consume):
             write = self._newest_readable()
         if write is not None and not self._stopping.is_set():
             self._read(write)
@@ -79,14 +84,29 @@ class WritingCanary:
         if write is None:
             return None
         try:
-            with self._recorder.probe(self._endpoint, "write", write.key or write.value):
-                self._store.write(write)
-        except Failure as failure:
-            self._give_up(write, had_no_effect=failure.outcome == "fail")
+            with self._recorder.probe(self._endpoint, "write", write.key or write.value) as fields:
+                try:
+                    self._send(write)
+                except SessionExpired:
+                    # With a new value, since a proxy that retries may have stored the first.
+                    if (write := self._begin()) is None:
+                        raise
+                    fields["key"] = write.value
+                    self._send(write)
+        except Failure:
             return None
-        write.acknowledged = time.time()
         self._schedule(write)
         return write
+
+    def _send(self, write: Write) -> None:
+        try:
+            self._store.write(write)
+        except IdUnknown:
+            self._schedule(write)  # the list can still show whether it is there
+            raise
+        except Failure as failure:
+            self._give_up(write, had_no_effect=failure.outcome == "fail")
+            raise
 
     def _begin(self) -> Write | None:
         """Record a write before it is sent. None if the limit forbids another."""
@@ -116,6 +136,7 @@ class WritingCanary:
 
     def _schedule(self, write: Write) -> None:
         """Choose the ages at which an acknowledged write is read again: each, unless another is held for about it."""
+        write.acknowledged = time.time()
         ages_s = self._orders.ages_s
         with self._ledger.lock:
             others = self._ledger.writes()
@@ -123,15 +144,25 @@ class WritingCanary:
                 latest = max((other.sent for other in others if age_s in other.ages_s), default=-math.inf)
                 if abs(write.sent - latest) >= age_s / SAMPLE:
                     write.ages_s = list(ages_s[: number + 1])
+            if write.ages_s and self._may_stay_unread():
+                write.stays_unread, write.ages_s = True, write.ages_s[-1:]
             write.due = write.sent + max([self._hold_s, *write.ages_s[:1]])
             self._ledger.save(write)
 
+    def _may_stay_unread(self) -> bool:
+        """Only if the round has another write to read."""
+        if not self._store.may_cache or self._random.random() >= UNREAD_SHARE:
+            return False
+        return sum(map(self._is_readable, self._ledger.writes())) > 1
+
     def _newest_readable(self) -> Write | None:
-        """The latest write that must show by now, and that will not be deleted or overwritten during a read."""
-        for write in reversed(self._ledger.writes()):
-            if self._rechecks.must_show(write) and write.due > time.time() + self._limit_s:
-                return write
-        return None
+        return next(filter(self._is_readable, reversed(self._ledger.writes())), None)
+
+    def _is_readable(self, write: Write) -> bool:
+        """Whether a write must show by now, and will not be deleted or overwritten during a read."""
+        if write.stays_unread and write.ages_s:
+            return False
+        return self._rechecks.must_show(write) and write.due > time.time() + self._limit_s
 
     def _read(self, write: Write) -> None:
         with suppress(Failure), self._recorder.probe(self._endpoint, "read", write.key or write.value):

@@ -40,6 +40,8 @@ class Writers:
         for orders in self._writing:
             self._say(f"endpoint {orders.name} gets {orders.what}")
             with self._opened(orders) as (store, ledger):
+                if store.blind_spots:
+                    self._say(f"endpoint {orders.name}: {store.blind_spots}")
                 if ledger.facts.proved == store.fingerprint:
                     continue
                 try:

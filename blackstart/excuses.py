@@ -83,8 +83,12 @@ class Excuse(Enum):
     # Audits.
 
     CACHE = (
-        "A cache may lose writes.",
+        "A cache may lose writes, and so may a Redis without keys that is only used to publish and subscribe.",
         "A Redis that receives the commands of a queue, or of which nothing shows that it is a cache.",
+    )
+    DRAINED_QUEUE = (
+        "No journey needs to notice a planted loss of a queue, which holds a write only until a worker takes it.",
+        "A queue whose losses no shipped client counts, any other store, or a journey that notices no loss anywhere.",
     )
     ENTRY_SERVICE = (
         "Requests may hang while the very service that they are sent to is paused.",

@@ -96,12 +96,17 @@ class Aftermath:
         if self._done is not None:
             self._done.exception()
 
-    def add_to(self, seen: Observation) -> None:
-        """Wait until the workers are at work or their time is up, and add what was seen to the game day's evidence."""
+    def wait(self) -> None:
+        """Wait until the workers are at work, or their time is up."""
         self._game_over.set()
+        if self._done is not None:
+            self._done.result()
+
+    def add_to(self, seen: Observation) -> None:
+        """Wait, and add what was seen to the game day's evidence."""
+        self.wait()
         if self._done is None:
             return
-        self._done.result()
         seen.is_final = self._is_final
         seen.watched_s = self._watched_s
         if not self._idle:

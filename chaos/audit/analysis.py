@@ -11,13 +11,14 @@ from blackstart.excuses import Excuse, Excused
 from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.model import Layout, Traffic
 from chaos.audit.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
-from chaos.audit.series import RECREATE, SILENT, Experiment
+from chaos.audit.series import RECREATE, SILENT, UNREACHABLE, Experiment
 from loadgen.custom.ports import host_and_port
 from loadgen.custom.urls import routes_of
-from reports.audit.result import Cell, Untested
-from reports.checkers.journey import fates_in_words
+from reports.audit.result import WITHOUT_FAULT, Cell, Untested
+from reports.checkers.journey import DISAGREEING, DOUBTS, fates_in_words
 from reports.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
-from reports.phrases import shortened
+from reports.phrases import listed, shortened
+from reports.rundir import CheckResult
 
 AMPLIFIED = 2.0
 IDLE_RATE = 2.0
@@ -96,6 +97,32 @@ def services_to_blame(hit: str, down: Mapping[str, str]) -> list[str]:
     if hit in down:
         return [hit]
     return sorted(down)
+
+
+def loss_id(experiment: Experiment) -> str:
+    """To confirm a write that could not be stored is another flaw than to lose a stored one, with another remedy."""
+    if experiment.fault == "disk-full":
+        return f"loss:{experiment.service}:disk-full"
+    if experiment.fault in UNREACHABLE:
+        return f"loss:{experiment.service}:unreachable"
+    return f"loss:{experiment.service or 'all'}"
+
+
+def journey_suspects(experiment: Experiment, check: CheckResult | None) -> Iterator[Suspect]:
+    if check is None or check.result != "failed":
+        return
+    for kind, fates in FATES_OF_KIND.items():
+        findings = [finding for finding in check.findings if finding["fate"] in fates]
+        if not findings:
+            continue
+        suspect, when = f"{kind}:{experiment.service or 'all'}", f"When {experiment.title}"
+        if any(finding["fault"] is None for finding in findings):
+            suspect, when = f"{kind}:{WITHOUT_FAULT}", "Beginning without any fault"
+        elif kind == "loss":
+            suspect = loss_id(experiment)
+        requests = sorted({finding["request"] for finding in findings})
+        what = f"{when}, {fates_in_words({fate: check.counts[fate] for fate in fates})} ({shortened(requests)})."
+        yield Suspect(suspect, f"{what} In all, {check.looked_at:,} were acknowledged in that play.", tuple(requests))
 
 
 class Analysis:
@@ -178,9 +205,39 @@ class Analysis:
         journey = self.seen.journey
         if self.experiment.writes and not (self.seen.writes or journey):
             return "the acknowledged writes could not be checked"
-        if journey is not None and journey.result == "unknown":
+        if journey is not None and (journey.result == "unknown" or DOUBTS in journey.counts):
             return f"the journey's writes could not be checked: {journey.why}"
         return ""
+
+    @property
+    def claim(self) -> str:
+        """What this play could have refuted, as a clause."""
+        seen = self.seen
+        tested = {
+            "the services come back": seen.services_checked,
+            "the routes recover": any(route.tail for route in self._routes.values()),
+            "no request hangs": any(self._can_hang(name) and route.during for name, route in self._routes.items()),
+            "the routes work meanwhile": is_cache_outage(self.experiment, self._layout) and self.cells,
+            "the store keeps the audit's own writes": seen.writes,
+            "the journeys find their writes": seen.journey,
+            "the data is kept": seen.kept or seen.vanished,
+            "the SQLite files stay intact": seen.intact or seen.corrupt,
+        }
+        return listed([clause for clause, evidence in tested.items() if evidence])
+
+    @property
+    def evidence(self) -> dict[str, int]:
+        """How many observations of each kind the claim rests on."""
+        seen = self.seen
+        counts = {
+            "container": seen.services_checked,
+            "request": sum(len({*route.during, *route.tail}) for route in self._routes.values()),
+            "write": seen.journey.looked_at if seen.journey else 0,
+            "file": len(seen.intact) + len(seen.corrupt),
+        }
+        if seen.writes is not None:
+            counts["write"] += seen.writes.acknowledged
+        return {kind: count for kind, count in counts.items() if count}
 
     @property
     def stays_broken(self) -> bool:
@@ -191,8 +248,10 @@ class Analysis:
             return ""
         if self._slow_return:
             return f"{self._slow_return}, but the host was busy"
-        if why := self.unchecked_writes:
+        if (why := self.unchecked_writes) and not self._reads_disagree():
             return why
+        if not self.evidence:
+            return "nothing was observed"
         routes = self._routes.values()
         if routes and not any(route.during for route in routes):
             return "no request was sent during the fault"
@@ -213,6 +272,9 @@ class Analysis:
             owner = "the project" if name == "all" else name
             what = f"After 'compose down' and 'up', {owner} has lost its data: {how}."
             self._suspect_loss(Suspect(f"ephemeral:{name}", what, (name,)), name)
+        for name, how in self.seen.lost_at_stop.items():
+            what = f"When {name} is stopped and started again, {how}. Its volumes are kept."
+            self.suspects.append(Suspect(f"loss:{name}", what, (name,)))
         for label, why in self.seen.doubts.items():
             self.untested.append(Untested(f"untested:{label}", f"when {title}: {why}", blocks=True))
 
@@ -221,11 +283,11 @@ class Analysis:
         if writes is None or not writes.lost:
             return
         store = self._layout.services[name].store
-        if store is not None and store.cache:
+        if store is not None and not store.keeps_data:
             self.excused.append(Excuse.CACHE.of(f"when {self.experiment.title}, {writes.summary}"))
         else:
             self._suspect_loss(
-                Suspect(f"loss:{name}", f"When {self.experiment.title}, {writes.summary}.", (name,)), name
+                Suspect(loss_id(self.experiment), f"When {self.experiment.title}, {writes.summary}.", (name,)), name
             )
 
     def _suspect_loss(self, suspect: Suspect, name: str) -> None:
@@ -238,16 +300,23 @@ class Analysis:
         self.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
 
     def _judge_journey(self) -> None:
+        for suspect in journey_suspects(self.experiment, self.seen.journey):
+            self.suspects.append(suspect)
+            if suspect.id.endswith(f":{WITHOUT_FAULT}"):
+                self._note_failure_before("the journeys' check")
+        if self._reads_disagree():
+            name = self.experiment.name
+            self.untested.append(Untested(f"untested:{name}", f"in {name}, {self.unchecked_writes}", blocks=True))
+
+    def _reads_disagree(self) -> bool:
+        """That may be a loss, so another play in which they agree does not make up for it."""
         journey = self.seen.journey
-        if journey is None or journey.result != "failed":
-            return
-        for kind, fates in FATES_OF_KIND.items():
-            counts = {fate: journey.counts[fate] for fate in fates}
-            requests = sorted({finding["request"] for finding in journey.findings if finding["fate"] in fates})
-            if requests:
-                what = f"When {self.experiment.title}, {fates_in_words(counts)} ({shortened(requests)})."
-                what += f" In all, {journey.looked_at:,} were acknowledged in that play."
-                self.suspects.append(Suspect(f"{kind}:{self.experiment.service or 'all'}", what, tuple(requests)))
+        return journey is not None and DISAGREEING in journey.counts and not REFUSAL.search(journey.why)
+
+    def _note_failure_before(self, check: str) -> None:
+        name = self.experiment.name
+        why = f"{check} had failed before the fault of {name}, so it says nothing about that"
+        self.untested.append(Untested(f"untested:before:{name}", why, blocks=True))
 
     def _judge_aftermath(self) -> None:
         """Only the worst symptom is a suspect, because it explains the others."""
@@ -264,7 +333,7 @@ class Analysis:
         if self.experiment.writes:
             # Some errors come with so many writes. Whether all requests recover is the question of the plain fault.
             last_requests = {name: tail for name, tail in last_requests.items() if len(errors_of(tail)) == len(tail)}
-        failing = self._failing(last_requests, "at the end")
+        failing = self._failing(last_requests, "at the end") | self.seen.redirected
         if failing and self.seen.back_late:
             self._judge_late_return(cause)
             return
@@ -319,7 +388,10 @@ class Analysis:
         failing = {}
         for name, sent in requests.items():
             errors = errors_of(sent)
-            if len(errors) > ERRORS_MAX * len(sent):
+            is_failing = len(errors) > ERRORS_MAX * len(sent)
+            if is_failing and self._routes[name].failed_before():
+                self._note_failure_before(name)
+            elif is_failing:
                 failing[name] = mode(errors)
             elif errors:
                 what = f"in {self.experiment.name}, {len(errors)} of {len(sent)} requests for {name} failed {when}"
@@ -383,7 +455,10 @@ class Analysis:
 
     @property
     def spoils_the_copy(self) -> bool:
-        return self.recovery_s() is None or bool(self.seen.corrupt or self.seen.vanished or self.seen.doubts)
+        seen = self.seen
+        # The id of a lost write may be given out again, while a cache still has the old item.
+        has_lost_writes = bool(seen.journey and seen.journey.result != "ok") or bool(seen.lost_at_stop)
+        return self.recovery_s() is None or has_lost_writes or bool(seen.corrupt or seen.vanished or seen.doubts)
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all services were healthy and no request failed; None if that never came."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from blackstart.errors import Interrupted
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.alerting import add_grade
-from chaos.audit.analysis import Analysis, Suspect
+from chaos.audit.analysis import Analysis, Suspect, loss_id
 from chaos.audit.data import stores
 from chaos.audit.data.store_discovery import connect
 from chaos.audit.findings import Findings, unsafe_settings
@@ -17,7 +17,14 @@ from chaos.audit.playbooks import AFTER_S
 from chaos.audit.routes import Observation
 from chaos.audit.runner import Runner
 from chaos.audit.series import Experiment
-from chaos.audit.sightings import FACTS, Record, records_of, too_few_writes, unchecked_writes, without_a_list
+from chaos.audit.sightings import (
+    FACTS,
+    Record,
+    aimed_at_commits,
+    records_of,
+    unchecked_writes,
+    without_a_list,
+)
 from chaos.audit.turns import Turns
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -27,8 +34,6 @@ CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
 """For data of which it is not known how it is synced."""
-LONGER_FAULT_S = 60.0
-"""How much longer responses are lost if the application has taken few writes, as when it pauses before each retry."""
 TIMED = ("overload", "late")
 """The kinds of finding that a neighbour can cause even if it leaves some processor time."""
 OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
@@ -71,15 +76,14 @@ class Auditor:
         self._alone = False
         plays = self._play(experiment, self._first_wait_s(experiment))
         try:
-            while self._may_have_missed_a_loss(plays):
-                if not self._turns.has_time():
-                    why = f"--budget has ended before {experiment.name} was played often enough to show a rare loss"
-                    plays[-1].untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
-                    break
-                plays += self._cut_again(experiment)
-            if self._may_show_more(plays) and not without_a_list(plays) and (why := too_few_writes(plays)):
+            self._cut_often_enough(experiment, plays)
+            if (
+                self._may_show_more(plays)
+                and not without_a_list(plays)
+                and (why := self._findings.too_few_writes(plays))
+            ):
                 self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
-                plays += self._play(experiment._replace(longer_s=LONGER_FAULT_S), self._first_wait_s(experiment))
+                plays += self._play(aimed_at_commits(plays[-1]), self._first_wait_s(experiment))
             while self._turns.has_time() and (unsettled := self._unsettled(plays)):
                 ids = listed([record.best.suspect.id for record in unsettled])
                 self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
@@ -128,24 +132,32 @@ class Auditor:
     def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
         latest = plays[-1]
         experiment = latest.experiment
-        if latest.trouble or latest.unchecked_writes or self._loss_of(experiment) is not None:
+        if latest.trouble or latest.unchecked_writes or self._findings.fails_with("loss", plays):
             return False
-        # Another finding is no reason to stop, since the user may accept it.
-        if any(suspect.kind == "loss" for suspect in latest.suspects):
+        if (known := self._loss_of(experiment)) is not None and not known.accepted:
             return False
         if latest.seen.writes is not None and latest.seen.writes.lost:
-            return False  # seen, although it is no suspect
+            return False  # the store's own client has settled it
         if unsafe_settings(experiment, self._layout):
             return len(plays) < CUTS_MAX
-        return self._is_under_journeys(experiment) and len(plays) < CUTS_UNDER_JOURNEYS
+        return experiment.is_test_of_journeys(self._layout) and len(plays) < CUTS_UNDER_JOURNEYS
 
-    def _is_under_journeys(self, experiment: Experiment) -> bool:
-        return experiment.writes and not experiment.uses_client(self._layout)
+    def _cut_often_enough(self, experiment: Experiment, plays: list[Analysis]) -> None:
+        """Add further power cuts to ``plays``, or else a gap."""
+        while self._may_have_missed_a_loss(plays):
+            latest, obstacle = plays[-1], "--budget has ended"
+            if self._turns.has_time():
+                plays += self._cut_again(experiment)
+                obstacle = plays[-1].trouble or plays[-1].unchecked_writes
+            if obstacle and not self._findings.fails_with("loss", plays):
+                why = f"{experiment.name} was not played often enough to show a rare loss: {obstacle}"
+                latest.untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
+                return
 
     def _cut_again(self, experiment: Experiment) -> list[Analysis]:
         """A store may sync ten times a second, which is sooner than most applications answer. So it gets a slow disk,
         where the host can make one."""
-        if self._is_under_journeys(experiment) and self._layout.store_of(experiment.service) is not None:
+        if experiment.is_test_of_journeys(self._layout) and self._layout.store_of(experiment.service) is not None:
             plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s, AFTER_S)
             if not plays[-1].trouble:
                 return plays
@@ -153,7 +165,8 @@ class Auditor:
         return self._play(experiment, self._recovery_s)
 
     def _loss_of(self, experiment: Experiment) -> Finding | None:
-        return next((found for found in self._result.findings if found.id == f"loss:{experiment.service}"), None)
+        with self._turns.result:
+            return self._findings.known(Suspect(loss_id(experiment), "", ()), experiment)
 
     def _unsettled(self, plays: Sequence[Analysis]) -> list[Record]:
         return [record for record in self._new_suspects(plays) if record.needs_replay()]

@@ -11,8 +11,12 @@ from itertools import chain
 from blackstart.errors import Deviation
 from chaos.audit import gaps, sockets
 from chaos.audit.alerting import find_monitoring
+from chaos.audit.controls import coverage, scope
+from chaos.audit.controls.baseline import FlawWithoutFault, refuse_flaws, try_restart
+from chaos.audit.controls.planting import plant_losses
 from chaos.audit.copy.sandbox import each_container
 from chaos.audit.data import stores
+from chaos.audit.data.durability import durability_gaps
 from chaos.audit.data.store_discovery import StoreDiscovery, message_of, usage_of, with_purpose
 from chaos.audit.data.volumes import Changed, VolumeSurvey, changed_data
 from chaos.audit.data.workers import Workers
@@ -23,18 +27,19 @@ from chaos.audit.load import choosing
 from chaos.audit.load.browsing import origin_of
 from chaos.audit.load.choosing import Candidate
 from chaos.audit.load.finding import RouteFinder
-from chaos.audit.load.journeys import Trials
+from chaos.audit.load.journeys import DoublesWrites, Trials
 from chaos.audit.load.reach import Reach, Use
-from chaos.audit.load.requesting import errors_at, orders_for
+from chaos.audit.load.requesting import errors_at, orders_for, pages_of
 from chaos.audit.model import Layout, Link, Service, Store, Traffic
 from chaos.audit.routes import Observation, Request, errors_of, usual_latencies
 from chaos.audit.runner import Runner
-from chaos.audit.series import Experiment
+from chaos.audit.series import BASELINE
 from chaos.audit.startup import declared_ports, protocols
 from chaos.machines.docker.health import health_of
 from chaos.machines.docker.sharing import Inspected
 from loadgen.clients.base import Usage
 from loadgen.custom import urls
+from reports.audit.result import Control
 
 LAST_LINES = 8
 """Of a service that has ended. A job may have got over an earlier error, as while it waited for its database."""
@@ -56,11 +61,13 @@ class Discovery:
     def __init__(self, runner: Runner) -> None:
         self.gaps: list[Gap] = []
         self.baseline = Observation()
+        self.controls: list[Control] = []
+        self.gaps_of_controls: list[Gap] = []
+        """They are among ``gaps``, too."""
         self._runner = runner
         self._sandbox = runner.sandbox
         self._unasked: set[str] = set()
         """The URLs that the user has not named."""
-        self._changed_by_journeys: set[Changed] = set()
 
     def run(self, wanted: Traffic) -> None:
         """Raises :class:`Deviation` if the copy does not work."""
@@ -79,6 +86,20 @@ class Discovery:
         self._learn_from_baseline()
         self._look_at_data(changed_data(self._sandbox, loaded_wall_s))
         self._look_at_monitoring()
+        self.play_controls()
+
+    def play_controls(self) -> None:
+        """The last step of :meth:`run`: see whether the journeys, if any, would notice a loss."""
+        layout, monitoring = self._runner.layout, self._sandbox.servers
+        layout.callers_and_caches = scope.callers_and_caches(layout, declared_links(self._sandbox.project), monitoring)
+        if not layout.traffic.journeys:
+            return
+        of_the_restart = try_restart(self._runner)
+        self.controls = plant_losses(self._runner, scope.volume_groups(layout, monitoring))
+        layout.journeys_data = {place for control in self.controls if control.noticed_by for place in control.volumes}
+        others, of_volumes = coverage.replace_gaps(self.gaps, self.controls, layout)
+        self.gaps_of_controls = of_the_restart + of_volumes
+        self.gaps = others + self.gaps_of_controls
 
     def identify(self) -> None:
         """Only start the copy and find its services, with the logins of its stores. Raises :class:`Deviation`."""
@@ -130,7 +151,10 @@ class Discovery:
         trials = Trials(self._sandbox, partial(orders_for, self._sandbox, traffic))
         if traffic.journeys:
             self._sandbox.say("trying the journeys")
-            traffic = trials.proven(traffic, self.gaps)
+            try:
+                traffic = trials.proven(traffic, self.gaps)
+            except DoublesWrites as error:
+                raise FlawWithoutFault("duplicate", f"{error}.") from None
             finder.follow_entries()  # a journey's setup may have done what the front page has asked for
         ports_in_use = {
             port: (name, inside) for port, (name, inside) in traffic.ports.items() if name in layout.services
@@ -147,13 +171,7 @@ class Discovery:
         layout = self._runner.layout
         if not layout.traffic.journeys:
             return 0.0
-        began_wall_s = time.time()
         layout.write_links, round_s = trials.use(reach)
-        changed = changed_data(self._sandbox, began_wall_s)
-        ended_wall_s = time.time()
-        self._sandbox.sleep(1.0)
-        # A file that changes all the time says nothing about the journeys.
-        self._changed_by_journeys = changed - changed_data(self._sandbox, ended_wall_s)
         layout.write_rate = choosing.write_rate(round_s)
         return round_s
 
@@ -183,7 +201,7 @@ class Discovery:
         """A route of the audit's own choice may fail under load, as at a rate limit. The load then goes without it."""
         layout = self._runner.layout
         self._sandbox.say("watching the copy without a fault")
-        self.baseline = self._runner.play(Experiment("baseline"), 1.0)
+        self.baseline = self._runner.play(BASELINE, 1.0)
         routes = urls.routes_of(list(layout.traffic.urls))
         failing = {url for route, url in routes.items() if errors_of(self.baseline.requests.get(route, ()))}
         if not failing & self._unasked:
@@ -199,6 +217,7 @@ class Discovery:
     def _learn_from_baseline(self) -> None:
         """Add to the layout how the project behaves without a fault. Raises :class:`Deviation` if it does not work."""
         layout, baseline = self._runner.layout, self.baseline
+        refuse_flaws(baseline)
         usual_s = usual_latencies(baseline)
         requests = list(chain.from_iterable(baseline.requests.values()))
         why = _why_unwell(baseline)
@@ -211,6 +230,7 @@ class Discovery:
         if requests:
             layout.availability = sum(not request.error for request in requests) / len(requests)
         layout.links = dict.fromkeys(self._connections(), 0.0) | dict(baseline.rates)
+        layout.pages = pages_of(self._sandbox, layout.traffic)
         layout.write_links &= layout.links.keys()
         for route in sorted(baseline.requests.keys() - usual_s.keys()):
             _, _, path = route.partition(" ")
@@ -251,14 +271,15 @@ class Discovery:
         watch = Workers(self._sandbox, layout)
         watch.find()
         self.gaps += [gaps.of_workers(queue, why) for queue, why in watch.unobservable.items()]
-        survey = VolumeSurvey(self._sandbox, layout, changed_by_load, self._changed_by_journeys)
+        survey = VolumeSurvey(self._sandbox, layout, changed_by_load)
         survey.run()
         self.gaps += survey.gaps
+        self.gaps += durability_gaps(self._sandbox, layout)
         workers = {worker for worker, _ in layout.consumers | layout.pollers}
         for name, service in layout.services.items():
             has_image = bool(self._sandbox.kind_by_image(name))
             is_pooler = layout.is_pooler(name) and not has_image
-            if service.store is not None and not gaps.are_counted(name, layout):
+            if service.store is not None and not layout.has_client(name):
                 self.gaps.append(gaps.of_writes(name, service.store, is_pooler=is_pooler))
             if not (service.port or service.has_health_check or has_image or name in workers):
                 self.gaps.append(gaps.of_health(name))

@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.model import Layout
-from chaos.audit.series import Experiment
+from chaos.audit.series import RECREATE, UNREACHABLE, Experiment
+from reports.audit.result import WITHOUT_FAULT
 from reports.rundir.logs import COLOUR, shape_of
 
 LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240
@@ -98,6 +99,8 @@ def services_to_quote(case: Case, layout: Layout) -> list[str]:
 
 def remedy_for(case: Case, layout: Layout) -> str:
     """The usual remedy; empty if there is none."""
+    if case.service == WITHOUT_FAULT:
+        return REMEDIES_WITHOUT_FAULT.get(case.kind, "")
     if case.kind == "down":
         return _for_down(case)
     if case.kind in ("loss", "ephemeral"):
@@ -106,6 +109,8 @@ def remedy_for(case: Case, layout: Layout) -> str:
         if store is not None and store.purpose and not store.is_queue:
             remedy += f" If {case.service} is only a cache, label it {CACHE_LABEL}=true."
         return remedy.strip()
+    if case.kind == "recovery" and re.search(r"HTTP 3\d\d to ", case.what):
+        return "If that is an installer, keep what the setup writes in a named volume, and sync it."
     return REMEDIES[case.kind].format(service="a dependency" if case.service == "all" else case.service)
 
 
@@ -117,6 +122,10 @@ REMEDIES = {
     "late": "",
     "hang": "Give calls to {service} a timeout, both for connecting and for the answer, and limit their retries.",
     "cache": "Treat an error of {service} like a miss.",
+}
+REMEDIES_WITHOUT_FAULT = {
+    "loss": "Look for writes that overwrite each other, and for errors that are ignored.",
+    "duplicate": "Store each write once. If the list shows two records of one write, narrow its 'items'.",
 }
 BY_SYMPTOM = {
     r"takes no jobs|does not poll": "Let the worker connect again after an error, or exit so that it is restarted.",
@@ -140,13 +149,21 @@ def _for_down(case: Case) -> str:
 
 
 def _for_loss(case: Case, layout: Layout) -> str:
-    store = layout.store_of(case.service)
+    store, fault = layout.store_of(case.service), case.experiment.fault
+    if fault == "disk-full":
+        return "Check the result of each write, sync and close, and report an error if the disk is full."
+    if fault in UNREACHABLE:
+        return f"Report an error, or try again, if {case.service} does not confirm a write."
+    if case.experiment == RECREATE:
+        return "Store a write before acknowledging it, instead of keeping it in a buffer."
     if store is not None and store.persistence.unsafe:
         return ""  # the finding has the settings, and what the safe ones change
     if any(worker == case.service for worker, _ in layout.consumers):
         return "Acknowledge a job only after it is done, and let the queue hand out again what is not acknowledged."
     if store is not None:
-        return "Let the application wait until a write is in the store's journal on disk before it answers."
+        return (
+            "Let the application wait until a write is in the store's journal on disk, and report an error otherwise."
+        )
     if case.experiment.fault == "power-off":
         return _for_unsynced(case, layout)
     return "Store a write before acknowledging it, and report an error if that fails."

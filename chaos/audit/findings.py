@@ -33,12 +33,14 @@ class Findings:
         if usable and not proven and outcome.journey:
             outcome.journey = _journey_counts([play.seen for play in usable])
         outcome.plays = len(usable)
+        outcome.evidence = dict(sum((Counter(play.evidence) for play in usable), Counter[str]()))
         for play in usable:
             outcome.excused += play.excused
             self._result.untested += [gap for gap in play.untested if gap not in self._result.untested]
-        if why := unchecked_writes(plays) or without_a_list(plays) or too_few_writes(plays):
+        if why := unchecked_writes(plays) or without_a_list(plays) or self.too_few_writes(plays):
             gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}", blocks=True)
-            self._result.untested.append(gap)
+            if gap not in self._result.untested:
+                self._result.untested.append(gap)
         new = []
         for record in records:
             if known := self.known(record.best.suspect, experiment):
@@ -51,6 +53,15 @@ class Findings:
             else:
                 self._result.untested.append(_still_open(record))
         return outcome, new
+
+    def fails_with(self, kind: str, plays: Sequence[Analysis]) -> bool:
+        """Whether the plays show such a flaw, so that more of them are pointless. One that the user accepts must not
+        spare the project any play or gap."""
+        suspects = [suspect for play in plays for suspect in play.suspects if suspect.kind == kind]
+        return any(not self._result.accepts(suspect.id, [plays[0].experiment.name]) for suspect in suspects)
+
+    def too_few_writes(self, plays: Sequence[Analysis]) -> str:
+        return "" if self.fails_with("duplicate", plays) else too_few_writes(plays)
 
     def record(self, analysis: Analysis) -> Outcome:
         """Add one play's figures, or a gap if it has proved nothing."""
@@ -69,6 +80,9 @@ class Findings:
             intact=seen.intact,
             kept=seen.kept,
             is_final=seen.is_final,
+            claim=analysis.claim,
+            evidence=analysis.evidence,
+            tests_journeys=experiment.is_test_of_journeys(self._layout),
         )
         if analysis.trouble:
             why = f"{experiment.name} proved nothing: {analysis.trouble}"
@@ -146,11 +160,10 @@ class Findings:
 
 def unsafe_settings(experiment: Experiment, layout: Layout) -> tuple[str, ...]:
     """The settings that let a store lose writes in this experiment although it should keep them."""
-    takes_a_journey = any(name == experiment.service for _, name in layout.write_links)
-    if experiment.fault != "power-off" or experiment.volume or not (experiment.writes or takes_a_journey):
+    if experiment.volume or not experiment.looks_for_lost_data(layout):
         return ()
     store = layout.store_of(experiment.service)
-    if store is None or store.cache:
+    if store is None or not store.keeps_data:
         return ()
     return store.persistence.unsafe
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.model import Layout, Link, Store
-from chaos.audit.series import Experiment
+from chaos.audit.series import RECREATE, Experiment
 from reports.audit.result import Untested, as_label
 from reports.phrases import counted, shortened
 
@@ -58,17 +58,11 @@ def of_writes(name: str, store: Store, *, is_pooler: bool) -> Gap:
         if store.why_no_client:  # then it may only be unknown where the data is
             why = f"{store.why_no_client}, and {why}"
     gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name))
-    if store.cache:
+    if not store.keeps_data:
         return gap._replace(excuse=Excuse.CACHE.of(f"lost writes of {name} are not counted"))
     if is_pooler:
         return gap._replace(excuse=Excuse.POOLER.of(f"{name} is taken for a pooler or proxy, without data"))
     return gap
-
-
-def are_counted(name: str, layout: Layout) -> bool:
-    """Whether a client or a journey counts the writes that a store loses in a power cut."""
-    takes_a_journey = any(called == name for _, called in layout.write_links)
-    return layout.has_client(name) or (takes_a_journey and bool(layout.services[name].disks()))
 
 
 def of_exited(name: str, last_lines: str = "", *, publishes: bool) -> Gap:
@@ -87,13 +81,13 @@ def of_health(name: str) -> Gap:
     return Gap(f"health:{name}", why, _on_process(name))
 
 
-def _on_volume(name: str) -> list[Experiment]:
+def on_volume(name: str) -> list[Experiment]:
     return [Experiment("power-off", name), Experiment("disk-full", name), *_on_data(name)]
 
 
 def of_volume(name: str, path: str, *, is_optional: bool) -> Gap:
     why = f"what {name} loses of {path} in a power cut is not counted; give a --journey that writes there"
-    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=is_optional)
+    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional)
 
 
 def of_disposable_volume(name: str, path: str) -> Gap:
@@ -105,12 +99,17 @@ def of_unwritten_volume(name: str, path: str, *, is_optional: bool, is_anonymous
     why = f"{name} writes no data to {path} under this load; give a --journey that makes it"
     if is_anonymous:
         why += ". The volume has no name, so 'down' and 'up' would lose that data"
-    return Gap(f"volume:{name}:{path}", why, _on_volume(name), is_optional=is_optional)
+    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional)
+
+
+def of_anonymous_volume(name: str, path: str) -> Gap:
+    why = f"{name} has files in {path}, a volume without a name, which 'down' and 'up' lose; name it, or use a tmpfs"
+    return Gap(f"anonymous:{name}:{path}", why, [RECREATE, *on_volume(name)])
 
 
 def of_volume_without_disk(name: str, path: str) -> Gap:
     why = f"{name} writes to {path}, which cannot lose power; mount a directory or a named volume instead"
-    return Gap(f"volume:{name}:{path}", why, _on_volume(name))
+    return Gap(f"volume:{name}:{path}", why, on_volume(name))
 
 
 def of_workers(name: str, why: str) -> Gap:
@@ -118,7 +117,7 @@ def of_workers(name: str, why: str) -> Gap:
 
 
 def of_database(name: str, path: str, why: str) -> Gap:
-    return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", _on_volume(name))
+    return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", on_volume(name))
 
 
 def of_budget(left: Sequence[Experiment], layout: Layout) -> Iterator[Untested]:

@@ -6,10 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from blackstart.nodes import CLIENT
+from chaos.audit.data.headcount import Headcount
 from loadgen.clients.base import Persistence
 
 Link = tuple[str, str]
 """A service, and one that it calls."""
+Place = tuple[str, str]
+"""A service, and the path of one of its volumes."""
 ROUTE_RATE = 5.0
 LOADED_RATE = 0.4
 """The packets a second that a load adds to a link at least, if it uses it."""
@@ -39,6 +42,13 @@ class Store:
     """What a server that is often a cache counts as, and why: ``a queue, because it receives BRPOP``."""
     may_be_a_cache: bool = False
     """It does not count as one, but what it loses is only a gap."""
+    is_message_bus: bool = False
+    """It has no keys, and is only used to publish and subscribe."""
+
+    @property
+    def keeps_data(self) -> bool:
+        """Whether it has anything that it must not lose."""
+        return not (self.cache or self.is_message_bus)
 
 
 @dataclass(frozen=True)
@@ -98,6 +108,8 @@ class Traffic:
     """Whether discovery may request URLs that only the application has named, in its pages or its OpenAPI file."""
     generates: bool = False
     """Whether it may make journeys from an OpenAPI file that it finds."""
+    services_by_role: Mapping[str, str] = field(default_factory=dict)
+    """A journey from a target file names the place of its setup by that file's roles and nodes."""
 
     def __bool__(self) -> bool:
         return bool(self.urls or self.locustfile or self.journeys)
@@ -156,10 +168,18 @@ class Layout:
     """The workers, each with the queue that it takes jobs from."""
     pollers: set[Link] = field(default_factory=set)
     """The services without a port that keep asking a store for something, each with that store."""
+    headcounts: dict[Link, Headcount] = field(default_factory=dict)
+    """How many replicas and consumers of each worker take jobs without a fault."""
+    pages: Sequence[str] = ()
+    """The URLs that answer without a redirect when there is no fault."""
     undeclared: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By service, the data that lies outside the declared volumes: a store's directory, or SQLite files."""
     monitoring: Monitoring | None = None
     """None without alerting rules, or without a load to measure harm."""
+    callers_and_caches: Sequence[Sequence[str]] = ()
+    """The services that are restarted before the journeys' writes are read again, in the order of their start."""
+    journeys_data: set[Place] = field(default_factory=set)
+    """The volumes whose planted loss a journey has noticed. Only of these are the journeys a test."""
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""

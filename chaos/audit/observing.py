@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from statistics import fmean
 
 from msgspec.structs import replace
@@ -55,7 +55,8 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
         seen.writes = Writes(durability.looked_at, durability.found, durability.lost_s)
     if checks[JOURNEY].result != "skipped":
         seen.journey = replace(checks[JOURNEY], why=redact(checks[JOURNEY].why))
-    seen.exposed_writes = writes_between(seen.injected_s, seen.healing_s, evidence.history, layout.traffic.journeys)
+    seen.services_checked = checks[RECOVERED].looked_at
+    count_writes(seen, evidence.history, layout.traffic.journeys)
     return seen
 
 
@@ -78,14 +79,18 @@ def _add_times_of_faults(seen: Observation, events: Sequence[Event]) -> None:
     seen.healthy_s = max(_times(events, event="node", state="up"))
 
 
-def writes_between(start_s: float, end_s: float, history: History, journeys: Iterable[str]) -> dict[str, int]:
-    """How many writes each journey began in that time that a list has then shown. Only those can show a duplicate: the
-    others failed before their commit, or cannot be counted."""
+def count_writes(seen: Observation, history: History, journeys: Collection[str]) -> None:
+    """Add how many writes each journey began during the fault, and how many of them a list has then shown. Only those
+    can show a duplicate: the others failed before their commit, or cannot be counted."""
+    start_s, end_s = seen.injected_s, seen.healing_s
     lists = (one for one in history.operations if one.op == QUERY and one.outcome == "ok")
     listed = {one.key for one in lists if one.observed != "0"}
     operations = (one for one in history.operations if start_s <= (one.invoked_ns - history.start_ns) / 1e9 < end_s)
-    counts = Counter(written.terms.source for written in writes_in(operations) if written.value in listed)
-    return {journey: counts[journey] for journey in journeys}
+    writes = writes_in(operations)
+    attempted = Counter(written.terms.source for written in writes)
+    stored = Counter(written.terms.source for written in writes if written.value in listed)
+    seen.attempted_writes = {journey: attempted[journey] for journey in journeys}
+    seen.exposed_writes = {journey: stored[journey] for journey in journeys}
 
 
 def processors() -> int:

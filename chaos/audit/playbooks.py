@@ -31,8 +31,6 @@ RATE_MAX, LOCUST_USERS = 40, 10
 RECREATE_S = 15.0
 JOURNEY_USERS = 4
 """Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
-LOST_PERCENT = 30
-"""Not all responses are lost, or no transaction would get as far as its commit."""
 EXPOSED_WRITES = 60
 """Responses are lost for as long as each journey needs for so many writes. With two replicas, about nine are hit."""
 
@@ -61,6 +59,8 @@ def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Doc
             "locustfile": traffic.locustfile,
             "host": traffic.host,
             "aliases": list(traffic.aliases),
+            # A power cut may lose a single write, which no read must have put into a cache.
+            "unread": int(experiment.writes),
         }
         load = {field: value for field, value in source.items() if value}
         document["load"] = {**load, "ports": traffic.destinations(), "timeout": timeout_s}
@@ -252,7 +252,7 @@ def _on_link(experiment: Experiment) -> Document:
         "cut": {"action": "partition", "with": {"from": caller}},
         "reset": {"action": "connection-reset", "with": {"peers": caller}},
         # A reset provokes a retry at once. Whether a caller has a timeout is the question of 'cut'.
-        "response-lost": {"with": {"peers": caller, "percent": LOST_PERCENT, "how": "reset"}},
+        "response-lost": {"with": {"peers": caller, "percent": experiment.lost_percent, "how": "reset"}},
     }
     return actions[experiment.fault]
 

@@ -62,6 +62,10 @@ class Observation:
     intact: list[str] = field(default_factory=list)
     vanished: dict[str, str] = field(default_factory=dict)
     """What new containers lack, by service."""
+    lost_at_stop: dict[str, str] = field(default_factory=dict)
+    """What even the same containers lack after a restart, by service."""
+    redirected: dict[str, str] = field(default_factory=dict)
+    """Where new containers send the routes that the old ones answered with a page."""
     kept: list[str] = field(default_factory=list)
     """The stores and journeys whose writes they still have."""
     doubts: dict[str, str] = field(default_factory=dict)
@@ -72,7 +76,11 @@ class Observation:
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
     exposed_writes: Mapping[str, int] = field(default_factory=dict)
-    """By journey, the writes that began during the fault, whatever their outcome."""
+    """By journey, the writes that began during the fault and were stored, whatever their answer."""
+    attempted_writes: Mapping[str, int] = field(default_factory=dict)
+    """The same, with those that were not stored."""
+    services_checked: int = 0
+    """The number of containers whose recovery was looked at."""
     busy_host: bool = False
     """Whether other processes competed for the processors during the last requests."""
     busy_while_recovering: bool = False
@@ -210,6 +218,13 @@ class Route:
     def is_failing(self) -> bool:
         """Whether the route still had more than a few errors at the end."""
         return len(errors_of(self.tail)) > ERRORS_MAX * len(self.tail)
+
+    def failed_before(self) -> bool:
+        """Whether the route had more than a few errors just before the fault."""
+        began_s = self._seen.injected_s - STUCK_S  # the fault may strike a little before it is reported
+        before = [request for request in self.requests if began_s - TAIL_S <= request.ended_s < began_s]
+        # Its first errors may be those of connections that an earlier fault has broken.
+        return bool(errors_of(before[-2:])) and len(errors_of(before)) > ERRORS_MAX * len(before)
 
     def is_overloaded(self) -> bool:
         """Whether the route was still slow at the end."""

@@ -17,8 +17,9 @@ from msgspec import structs
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
-from chaos.audit import playbooks, sockets
+from chaos.audit import playbooks
 from chaos.audit.aftermath import Aftermath
+from chaos.audit.controls.restarts import Restarts
 from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.files import databases_in
 from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
@@ -26,12 +27,13 @@ from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.recreation import Recreation
 from chaos.audit.data.volumes import DATABASES_MAX
 from chaos.audit.data.workers import Workers
-from chaos.audit.load.requesting import await_load, errors_at
+from chaos.audit.load.journeys import Trials
+from chaos.audit.load.requesting import await_load, errors_at, orders_for, redirects_at
 from chaos.audit.model import Layout, Link, Traffic, role_of
 from chaos.audit.observing import observe, routes_are_well
 from chaos.audit.routes import Observation, Route
 from chaos.audit.series import RECREATE, Experiment
-from chaos.audit.startup import PATIENCE_S, Startup
+from chaos.audit.startup import PATIENCE_S, Startup, usual_recovery_s
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, following, signals
 from chaos.engine.system import RunOptions
@@ -43,6 +45,8 @@ from chaos.systems.external import file
 from chaos.systems.external.resolve import ResolvedTargets, prepare_external
 from chaos.systems.external.system import ExternalSystem
 from loadgen.custom.urls import routes_of
+from loadgen.journey.trial import Trial
+from loadgen.journey.verification import NotRestarted
 from reports.rundir import Event
 
 PROBES = 3
@@ -119,6 +123,16 @@ class Runner:
         self.is_fresh = True
         self._idle_workers(PATIENCE_S)
 
+    @property
+    def restarts(self) -> Restarts:
+        return Restarts(self.sandbox, self.layout, usual_recovery_s(self.start_s))
+
+    def proven_journeys(self) -> list[Trial]:
+        """The journeys, set up on this copy to be played from this process. Raises :class:`Deviation`."""
+        trials = Trials(self.sandbox, partial(orders_for, self.sandbox, self.layout.traffic))
+        trials.proven(replace(self.layout.traffic, generated={}), [])
+        return trials.journeys
+
     def _idle_workers(self, patience_s: float) -> set[Link]:
         workers = Workers(self.sandbox, self.layout)
         idle = self.layout.consumers | self.layout.pollers
@@ -140,6 +154,8 @@ class Runner:
         traffic = self.layout.traffic
         # Several times, since each connection of a pool may have to fail once.
         if any(errors_at(self.sandbox, traffic, traffic.urls) for _ in range(PROBES)):
+            return False
+        if redirects_at(self.sandbox, traffic, self.layout.pages):
             return False
         return not self._idle_workers(WORKERS_S)
 
@@ -174,7 +190,10 @@ class Runner:
 
     def system(self, prepared: Prepared, stop: StopRequest, password: str | None) -> ExternalSystem:
         project = self.sandbox.project
-        return ExternalSystem(prepared, stop, password, project.secrets - project.services.keys())
+        system = ExternalSystem(prepared, stop, password, project.secrets - project.services.keys())
+        if self.layout.callers_and_caches:
+            system.restart_callers = self.restarts.restart_recovered_callers
+        return system
 
     def play(self, experiment: Experiment, recovery_s: float, after_s: float = playbooks.AFTER_S) -> Observation:
         """Play an experiment once. Raises :class:`Interrupted` if the user has stopped it."""
@@ -191,7 +210,7 @@ class Runner:
         databases = self._databases_struck_by(experiment)
         before = self._integrity_of(databases, experiment.service)
         if experiment == RECREATE:
-            seen = Recreation(self.sandbox, self.layout, self._waves).play()
+            seen = Recreation(self.sandbox, self.layout, self._waves, self.restarts).play()
         else:
             seen = self._play_game_day(experiment, recovery_s, after_s)
         seen.is_first = is_first
@@ -221,7 +240,10 @@ class Runner:
         in_main_thread = threading.current_thread() is threading.main_thread()
         try:
             with signals(stop, at_once=True) if in_main_thread else following(self.sandbox.stop, stop):
-                game = GameDay(prepared, options, stop, listener.hear, self.system(prepared, stop, password))
+                system = self.system(prepared, stop, password)
+                if system.restart_callers is not None:
+                    system.restart_callers = partial(listener.look_and_restart, system.restart_callers)
+                game = GameDay(prepared, options, stop, listener.hear, system)
                 if not experiment.writes:
                     game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
                 verdict = game.play()
@@ -234,7 +256,7 @@ class Runner:
             aftermath.abandon()
         seen.rates = listener.rates()
         if seen.busy_host and not seen.down:
-            seen.answers_without_load = self._answers_again(seen)
+            seen.answers_without_load = self._answers_again(seen, listener.errors_without_load)
         if seen.down and seen.crowded and seen.busy_while_recovering and not seen.is_final:
             self._await_slow_starts(seen, recovery_s, game.clock.now)
         return seen
@@ -258,21 +280,22 @@ class Runner:
     def _is_starting(self, name: str) -> bool:
         """Whether a running container of a service is unhealthy, or does not listen on its port."""
         port = self.layout.services[name].port
-        for container in self.sandbox.running().get(name, ()):
-            if self.sandbox.trouble_of(name, container):
-                return True
-            if port and port not in sockets.listening(container["State"]["Pid"]):
-                return True
-        return False
+        containers = self.sandbox.running().get(name, ())
+        return any(self.sandbox.why_not_serving(name, container, port) for container in containers)
 
-    def _answers_again(self, seen: Observation) -> bool:
-        """Whether the URLs work that were failing at the end. The others would show nothing."""
+    def _answers_again(self, seen: Observation, errors: Mapping[str, str] | None) -> bool:
+        """Whether the URLs work that were failing at the end. The others would show nothing.
+
+        ``errors`` are those from before a restart of the callers, if there was one.
+        """
         traffic = self.layout.traffic
         failing = []
         for name, url in routes_of(list(traffic.urls)).items():
             if Route(name, 0.0, seen, self.timeout_s).is_failing():
                 failing.append(url)
-        return bool(failing) and not errors_at(self.sandbox, traffic, failing)
+        if errors is None:
+            errors = errors_at(self.sandbox, traffic, failing)
+        return bool(failing) and errors.keys().isdisjoint(failing)
 
     def _databases_struck_by(self, experiment: Experiment) -> list[str]:
         """Those that this copy has now. Their names may differ from copy to copy."""
@@ -316,6 +339,19 @@ class _Listener:
         self._watches = experiment.fault != "baseline" and not experiment.uses_client(layout)
         self._must_sync = experiment.fault == "power-off" and bool(layout.traffic.journeys) and self._watches
         self._counts: list[tuple[float, Counter[Link]]] = []
+        self._traffic = layout.traffic
+        self.errors_without_load: dict[str, str] | None = None
+        """Those of the URLs just before the callers were restarted."""
+
+    def look_and_restart(self, restart_callers: Callable[[], None]) -> None:
+        """All that judges the recovery goes first, since the restart mends much."""
+        try:
+            self._aftermath.wait()
+            if self.errors_without_load is None:
+                self.errors_without_load = errors_at(self._sandbox, self._traffic, self._traffic.urls)
+            restart_callers()
+        except Interrupted as error:
+            raise NotRestarted(str(error)) from None
 
     def hear(self, event: Event) -> None:
         if self._begins_or_ends_counting(event):

@@ -31,6 +31,10 @@ ORDER = (
 OF_THE_DISK = ("power-off", "disk-full")
 SILENT = ("pause", "cut")
 """The faults under which a call without a timeout waits for as long as they last."""
+UNREACHABLE = ("pause", "slow", "cut", "reset", "response-lost")
+"""The faults under which a service keeps all that it has, and only does not answer as it should."""
+LOST_PERCENT = 30
+"""Not all responses are lost, or no transaction would get as far as its commit."""
 
 
 class Experiment(NamedTuple):
@@ -51,6 +55,8 @@ class Experiment(NamedTuple):
     slow_disk: bool = False
     """Whether the disk becomes slow before the power fails. A store that acknowledges writes before it has synced them
     then has many of them, and a safe one only waits."""
+    lost_percent: int = LOST_PERCENT
+    """Of the responses, for ``response-lost``."""
 
     @property
     def name(self) -> str:
@@ -88,16 +94,27 @@ class Experiment(NamedTuple):
         return next((disk for disk in disks if self.volume in ("", disk.path)), None)
 
     def looks_for_lost_data(self, layout: Layout) -> bool:
-        """Whether it is the one that counts what a store or volume loses. A cache may lose its data."""
+        """Whether it is one that counts what a store or volume loses. A cache may lose its data."""
         store = layout.store_of(self.service)
-        is_cache = store is not None and store.cache
-        return self.fault == "power-off" and self.writes and not is_cache
+        may_lose_data = store is not None and not store.keeps_data
+        return self.is_test_of_journeys(layout) or (self.fault == "power-off" and self.writes and not may_lose_data)
+
+    def is_test_of_journeys(self, layout: Layout) -> bool:
+        """Whether it is the power cut that tests the journeys' data in a volume.
+
+        That is the one with the journeys as the only load; but where that has a store's client, it is the plain one.
+        """
+        disk = self.disk(layout)
+        if self.fault != "power-off" or disk is None or (self.service, disk.path) not in layout.journeys_data:
+            return False
+        return self.writes != self._replace(writes=True).uses_client(layout)
 
     def uses_client(self, layout: Layout) -> bool:
         """Whether its load is a store's client."""
         return self.writes and not self.volume and layout.has_client(self.service)
 
 
+BASELINE = Experiment("baseline")
 RECREATE = Experiment("recreate")
 
 
@@ -142,12 +159,12 @@ def _on_disks(layout: Layout) -> Iterator[Experiment]:
             # For a store that is alone and has a client, the experiments on writes show all that these would.
             if not (has_client and is_alone):
                 yield from (power_off, disk_full)
-            is_cache = service.store is not None and service.store.cache
+            may_lose_data = service.store is not None and not service.store.keeps_data
             if has_client:
                 yield power_off._replace(writes=True)
-                if is_alone or not is_cache:
+                if is_alone or not may_lose_data:
                     yield disk_full._replace(writes=True)
-            elif disk.has_data and not is_cache:
+            elif disk.has_data and not may_lose_data:
                 yield disk_full._replace(restarts=True)
                 if layout.traffic.journeys:
                     yield power_off._replace(writes=True)

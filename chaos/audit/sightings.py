@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.analysis import Analysis, Suspect
+from chaos.audit.series import LOST_PERCENT, Experiment
 from reports.checkers.journey import UNLISTED
 from reports.phrases import counted
 
@@ -16,6 +18,8 @@ FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 EXPOSED_WRITES_MIN = 40
 """With two replicas, each write is hit with a probability of 0.15, so all are missed with one of 0.85 ** 40: 0.15 %."""
+LONGER_FAULT_S = (60.0, 300.0)
+"""How much longer responses are lost in a second play, at least and at most."""
 
 
 class Sighting(NamedTuple):
@@ -92,6 +96,8 @@ def without_a_list(plays: Sequence[Analysis]) -> str:
     judged = [check for check in checks if check.looked_at and check.result != "unknown"]
     if judged and all(check.counts.get(UNLISTED) == check.looked_at for check in judged):
         return "no write was tested for duplicates; give the journey a 'list' that shows its writes"
+    if any(2 * check.counts.get(UNLISTED, 0) > check.looked_at for check in judged) and too_few_writes(plays):
+        return "most writes were not tested for duplicates; give each journey a 'list' with all its pages"
     return ""
 
 
@@ -103,12 +109,32 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
     exposed: Counter[str] = Counter()
     for play in plays:
         if not (play.trouble or play.unchecked_writes):
-            exposed.update(play.seen.exposed_writes)
-    found = [record.best.suspect.kind for record in records_of(plays) if record.is_finding()]
-    if len(exposed) == 1 and "duplicate" in found:
-        return ""  # more writes of that journey would show the same
+            for journey, writes in play.seen.exposed_writes.items():
+                exposed[journey] += writes * play.experiment.lost_percent // LOST_PERCENT
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
             shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
+            if plays[-1].experiment.lost_percent != LOST_PERCENT:
+                return f"too few writes of {journey} got as far as their commit, even when fewer responses were lost"
             return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
     return ""
+
+
+def aimed_at_commits(play: Analysis) -> Experiment:
+    """The second play of ``response-lost``, after one with too few writes.
+
+    If a share p of the responses is lost, a write of n round trips reaches its commit with a probability of
+    (1 - p) ** (n - 1). So the first play gives n, and most commits lose their response with p = 1 / n.
+    """
+    seen, (least_s, most_s) = play.seen, LONGER_FAULT_S
+    journey = min(seen.exposed_writes, key=seen.exposed_writes.__getitem__, default="")
+    attempted = seen.attempted_writes.get(journey, 0)
+    if not attempted:
+        return play.experiment._replace(longer_s=least_s)
+    stored_share = max(seen.exposed_writes[journey], 0.5) / attempted
+    round_trips = 1 + math.log(stored_share, 1 - LOST_PERCENT / 100)
+    percent = min(LOST_PERCENT, round(100 / round_trips))
+    stored_a_second = attempted / (seen.healing_s - seen.injected_s) * (1 - percent / 100) ** (round_trips - 1)
+    # Half as long again, since all this is estimated from few writes.
+    needed_s = 1.5 * EXPOSED_WRITES_MIN * LOST_PERCENT / percent / stored_a_second
+    return play.experiment._replace(longer_s=min(max(least_s, round(needed_s)), most_s), lost_percent=percent)

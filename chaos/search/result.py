@@ -124,11 +124,11 @@ class Result(msgspec.Struct, kw_only=True):
     violation: Violation | None = None
     claims: list[Claim] = []
 
-    def conclude(self, survives: Sequence[str], stop: Stop | None, gaps: Sequence[Claim] = ()) -> None:
-        """Decide the verdict. Each fault in ``survives`` must have been played; ``gaps`` are known beforehand."""
+    def conclude(self, survives: Sequence[str], stop: Stop | None, known: Sequence[Claim] = ()) -> None:
+        """Decide the verdict. Each fault in ``survives`` must have been played; ``known`` claims are added."""
         setting = f"in {counted(self.coverage.schedules, 'random schedule')}"
         is_stopped = stop is not None
-        claims = [*self._claims(survives, is_stopped), *(replace(gap, stopped=is_stopped) for gap in gaps)]
+        claims = [*self._claims(survives, is_stopped), *(replace(claim, stopped=is_stopped) for claim in known)]
         decision = decide(claims, "The system", setting, stop=stop)
         self.verdict, self.why, self.claims = decision.word, decision.sentence, decision.claims
 

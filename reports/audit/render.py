@@ -57,6 +57,7 @@ def under_routes(audit: Audit) -> list[Outcome]:
 def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
     """The sections after the matrix that have content."""
     sections = {
+        "Would a loss have been seen?": [f"A{control.clause[1:]}." for control in audit.controls],
         "Data stores": _stores(audit),
         "Volumes": _volumes(audit),
         "Journeys": _journeys(audit),
@@ -76,6 +77,8 @@ def _stores(audit: Audit) -> list[str]:
         if outcome.writes is not None:
             settings = f" with {listed(outcome.settings)}" if outcome.settings else ""
             lines.append(f"When {outcome.title}{settings}, {outcome.writes.summary}.")
+    if lines:
+        lines.append("These are the audit's own writes, to a table, keys or a queue of its own.")
     for service in audit.services:
         if service.cache:
             advice = "It may lose data; if it must not, label it blackstart.cache=false."
@@ -188,7 +191,9 @@ def _as_verdict(audit: Audit) -> Verdict:
         for it in audit.findings
     ]
     involved = {name for it in audit.findings for name in it.experiments}
-    checks += [CheckResult(name=it.name, result="ok") for it in audit.experiments if it.name not in involved]
+    checks += [
+        CheckResult(name=it.name, result="ok", why=it.claim) for it in audit.experiments if it.name not in involved
+    ]
     checks += [
         CheckResult(name=it.name, result="ok", why=it.sentence) for it in audit.alerts if it.name not in involved
     ]

@@ -44,6 +44,14 @@ _CLAUSES = {
     "unnoticed": "a fault of {} pages nobody",
 }
 """A finding in the first sentence, with the service that its id names."""
+WITHOUT_FAULT = "without-fault"
+"""In the place of a service, in the id of a finding that needs no fault."""
+_CAUSES_OF_LOSS = {
+    "disk-full": "writes are confirmed and lost while the disk of {} is full",
+    "unreachable": "writes are confirmed and lost while {} does not answer",
+}
+"""By the last part of an id such as ``loss:db:disk-full``."""
+_WITHOUT_FAULT = {"loss": "writes are lost", "duplicate": "writes are duplicated", "late": "writes appear late"}
 
 
 class Cell(msgspec.Struct, frozen=True):
@@ -66,6 +74,34 @@ class Writes(msgspec.Struct, frozen=True):
         period = f" ({self.lost_s:.2g} s of writes)" if self.lost_s else ""
         verb = "is" if self.lost == 1 else "are"
         return f"{self.lost:,} of {self.acknowledged:,} acknowledged writes {verb} lost{period}"
+
+
+class Control(msgspec.Struct, kw_only=True):
+    """A loss that the audit has planted, by putting volumes back to an earlier state."""
+
+    volumes: list[tuple[str, str]]
+    """Each with its service and its path."""
+    noticed_by: list[str] = []
+    planted: int = 0
+    missing: int = 0
+    """How many writes of these journeys were lost, and how many of them their reads lacked."""
+    trouble: str = ""
+    """Why a journey could not have noticed."""
+    seconds: float = 0.0
+
+    @property
+    def clause(self) -> str:
+        loss = f"a planted loss of {volumes_in_words(self.volumes)}"
+        if not self.noticed_by:
+            return f"{loss} was not seen, so no journey tests that data"
+        seen = f"{loss} was seen by {listed(self.noticed_by)} ({self.missing} of {self.planted} writes"
+        if self.missing < self.planted:
+            return f"{seen}; a cache that outlasts a restart hides those that were read before)"
+        return f"{seen})"
+
+
+def volumes_in_words(volumes: Iterable[tuple[str, str]]) -> str:
+    return listed([f"{service}:{path}" for service, path in volumes])
 
 
 class Outcome(msgspec.Struct, kw_only=True):
@@ -92,19 +128,25 @@ class Outcome(msgspec.Struct, kw_only=True):
     plays: int = 1
     seconds: float = 0.0
     """With its replays."""
+    claim: str = ""
+    """What it could have refuted."""
+    evidence: dict[str, int] = {}
+    """What it has looked at in all its plays: how many of each ``container``, ``request``, ``write`` and ``file``."""
+    tests_journeys: bool = False
+    """Whether it cuts the power of a volume in which a control has found the journeys' data."""
 
     @property
     def proof(self) -> str:
         """What it has proved about data, as a clause; empty if nothing."""
         if self.kept:
             return f"the writes of {listed(self.kept)} outlasted 'down' and 'up'"
-        if not (self.name.startswith("power-off:") and self.name.endswith(":writes")) or self.settings:
+        if not self.name.startswith("power-off:") or self.settings:
             return ""
         service = self.name.split(":")[1]
         cuts = "a power cut" if self.plays == 1 else f"{self.plays} power cuts"
         if self.writes is not None and not self.writes.lost:
-            return f"{service} kept {counted(self.writes.acknowledged, 'write')} through {cuts}"
-        if self.journey and not fates_in_words(self.journey):
+            return f"{service} kept {counted(self.writes.acknowledged, 'write')} of the audit's own through {cuts}"
+        if self.tests_journeys and self.journey and not fates_in_words(self.journey):
             return f"{counted(self.journey['acknowledged'], 'write')} of the journeys outlasted {cuts} of {service}"
         return ""
 
@@ -114,11 +156,13 @@ class Outcome(msgspec.Struct, kw_only=True):
             return f"{self.recovery_s:.1f} s"
         return "never" if self.is_final else f"not in {self.waited_s:g} s"
 
+    @property
+    def evidence_in_words(self) -> str:
+        return ", ".join(counted(count, kind) for kind, count in self.evidence.items())
+
     def as_claim(self) -> Claim:
-        """That the experiment showed no flaw. It rests on the check of the services' health, and on the load."""
-        evidence = 1 + sum(cell.requests for cell in self.routes.values())
-        if self.writes is not None:
-            evidence += self.writes.acknowledged
+        """That the experiment showed no flaw."""
+        evidence = sum(self.evidence.values())
         return Claim(self.name, "held", evidence=evidence, excused=tuple(dict.fromkeys(self.excused)))
 
 
@@ -174,9 +218,17 @@ class Finding(msgspec.Struct, kw_only=True):
         return "\n".join(filter(None, dict.fromkeys([self.detail, self.log])))
 
     def as_claim(self) -> Claim:
-        service = self.id.split(":")[1]
-        clause = _CLAUSES[self.kind].format("all services" if service == "all" else service)
-        return Claim(self.id, "refuted", clause, self.seen, accepted=self.accepted)
+        return Claim(self.id, "refuted", self._clause(), self.seen, accepted=self.accepted)
+
+    def _clause(self) -> str:
+        _, service, *cause = self.id.split(":")
+        if service == WITHOUT_FAULT:
+            return f"{_WITHOUT_FAULT[self.kind]} without any fault"
+        if self.id == "recovery:recreate":
+            return "routes do not recover after 'down' and 'up'"
+        if self.kind == "loss" and cause:
+            return _CAUSES_OF_LOSS[cause[0]].format(service)
+        return _CLAUSES[self.kind].format("all services" if service == "all" else service)
 
 
 def label_of(finding_id: str, experiment: str) -> str:
@@ -261,10 +313,18 @@ class Audit(msgspec.Struct, kw_only=True):
     experiments: list[Outcome] = []
     claims: list[Claim] = []
     alerts: list[AlertOutcome] = []
+    controls: list[Control] = []
+
+    def _broad_acceptance(self, finding_id: str) -> str:
+        """The id that accepts a finding in every experiment, if the user has given one."""
+        ids = [finding_id]
+        if finding_id.startswith("loss:"):
+            ids.append(":".join(finding_id.split(":")[:2]))  # whatever the cause
+        return next((broad for broad in ids if broad in self.accepted), "")
 
     def accepts(self, finding_id: str, experiments: Iterable[str]) -> bool:
         """Whether the user accepts a finding: by its id wherever it is seen, or else in each of these experiments."""
-        if finding_id in self.accepted:
+        if self._broad_acceptance(finding_id):
             return True
         return all(label_of(finding_id, experiment) in self.accepted for experiment in experiments)
 
@@ -286,6 +346,8 @@ class Audit(msgspec.Struct, kw_only=True):
         return outcome.proof
 
     def repeat(self, finding: Finding) -> str:
+        if finding.experiments == ["baseline"]:
+            return f"{self.command} {self.load_options}".rstrip()
         if not finding.playbook:
             required = "--require-alerts" if finding.kind == "unnoticed" else ""
             return " ".join(
@@ -302,15 +364,17 @@ class Audit(msgspec.Struct, kw_only=True):
         if self.beyond_budget:
             experiments = f"{played} of {experiments}"
         setting = f"in {experiments} on {scope}"
-        if stop is not None:
+        if not self.services:
+            setting = ""
+        elif stop is not None:
             setting += f", before the audit was {stop.word}"
         decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
         self.verdict, self.headline, self.claims = decision
         self.exit_code = decision.exit_code
         for finding in self.findings:
             finding.labels = [label_of(finding.id, experiment) for experiment in finding.experiments]
-            if finding.id in self.accepted:
-                self.headline += f" Accepting {finding.id} has covered {listed(finding.experiments)}."
+            if broad := self._broad_acceptance(finding.id):
+                self.headline += f" Accepting {broad} has covered {listed(finding.experiments)}."
 
     def _claims(self, stop: Stop | None) -> Iterator[Claim]:
         yield from (finding.as_claim() for finding in self.findings)

@@ -22,7 +22,7 @@ from blackstart._shared.documents.units import format_size
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit import sockets
 from chaos.audit.copy import firewall, paging, policy, removal
-from chaos.audit.copy.document import Copy, boot_mark
+from chaos.audit.copy.document import PRE_START, Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
 from chaos.audit.copy.removal import for_agent
 from chaos.audit.copy.storage import Storage
@@ -44,11 +44,17 @@ DISK_BYTES = 4 << 30
 COPIED_BYTES_MAX = 2 << 30
 FILES_MAX = 500_000
 COPY_S = 1800.0
+SAVED = ".saved.img"
+"""The suffix of a disk's earlier state, which is removed with the other images."""
 START_S = 300.0
 PROGRESS_S = 20.0
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 SKIP_IT = "If the application runs without it, leave it out: --skip"
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
+
+
+class PreStartFailed(Deviation):
+    """A ``pre_start`` hook has failed. The hint has the end of its output."""
 
 
 def refuse_unsafe(project: Project) -> None:
@@ -100,6 +106,7 @@ class Sandbox:
         self.stop = stop
         self._copy = copy
         self._devices: dict[str, str] = {}
+        self._disk_images: dict[str, str] = {}
         self._commands: Mapping[str, Sequence[str]] = {}
         self._disk_numbers = itertools.count()
         self._checks: dict[str, OnDemandCheck] = {}
@@ -237,6 +244,17 @@ class Sandbox:
         image = str(self._directory / "disks" / f"{next(self._disk_numbers)}.img")
         source = for_agent(self.storage.disks[volume])
         self._devices[volume] = self.host.call("make_volume", image=image, size=DISK_BYTES, source=source, **_copying())
+        self._disk_images[volume] = image
+
+    def save_disk(self, volume: str) -> None:
+        """Keep the present state of a volume whose containers are stopped."""
+        image = self._disk_images[volume]
+        self.host.call("copy_image", source=image, target=image + SAVED, device=self._devices[volume], timeout_s=COPY_S)
+
+    def restore_disk(self, volume: str) -> None:
+        """Put a volume whose containers are stopped back to the state of :meth:`save_disk`."""
+        image = self._disk_images[volume]
+        self.host.call("copy_image", source=image + SAVED, target=image, device=self._devices[volume], timeout_s=COPY_S)
 
     def up(self, services: Sequence[str]) -> None:
         """Create and start the containers of some services, without waiting for anything."""
@@ -247,6 +265,7 @@ class Sandbox:
             document["services"][name] = paging.confined(document["services"][name])
         for name in services:
             self._create_replicas(document, name)
+            self._run_pre_start(document, name)
         self._up(document, services, "--detach")
         self._check_boot_mark()
 
@@ -259,6 +278,21 @@ class Sandbox:
             document["services"][name]["volumes"] = self._copy.volumes_of(mounts)
             self._up(document, [name], "--no-start", f"--scale={name}={count}")
 
+    def _run_pre_start(self, document: Mapping[str, Any], name: str) -> None:
+        for hook in self.project.services[name].get("pre_start") or ():
+            if name not in self.containers():
+                self._up(document, [name], "--no-start")
+            with_hook = self._copy.for_pre_start(document, name, hook, self.containers()[name][0]["Id"])
+            if why := self._compose(with_hook, "run", "--rm", "--no-deps", "-T", PRE_START, timeout_s=START_S):
+                raise PreStartFailed("its pre_start hook has failed", hint=why)
+
+    def _stop_with_hooks(self, services: Sequence[str]) -> None:
+        """Stop those of the services that have ``pre_stop`` hooks, which only Compose runs."""
+        hooked = [name for name in services if self.project.services[name].get("pre_stop")]
+        document = self._copy.for_running(self.storage, self._devices)
+        if hooked and (why := self._compose(document, "stop", *hooked, timeout_s=START_S)):
+            raise Deviation(f"a pre_stop hook of {listed(hooked)} has failed: {why.splitlines()[-1]}")
+
     def _up(self, document: Mapping[str, Any], services: Sequence[str], *flags: str) -> None:
         words = ["up", "--no-build", "--no-deps", "--no-recreate", *flags, *services]
         if why := self._compose(document, *words, timeout_s=START_S):
@@ -268,6 +302,7 @@ class Sandbox:
         """Stop services wave by wave, and remove all that ``compose down`` and ``up`` would not bring back."""
         containers = self.containers()
         for wave in waves:
+            self._stop_with_hooks(wave)
             running = [container["Id"] for name, container in each_container(containers) if name in wave]
             engine.at_once(self.api.stop, running)
         for _, container in each_container(containers):
@@ -309,6 +344,16 @@ class Sandbox:
         pause_s = client_of(self.kind_by_image(service)).recheck_s
         check = self._checks.setdefault(container["Id"], OnDemandCheck(self.api, pause_s)).result(container)
         return "" if check is None else check.trouble
+
+    def why_not_serving(self, service: str, container: Inspected, port: int) -> str:
+        """Like :meth:`trouble_of`, for a service that keeps running, and listens on ``port`` unless that is 0."""
+        if trouble := self.trouble_of(service, container):
+            return trouble
+        if not container["State"]["Running"]:
+            return "it has exited"
+        if port and port not in sockets.listening(container["State"]["Pid"]):
+            return "it does not listen"
+        return ""
 
     def kind_by_image(self, service: str) -> str:
         return kind_by_image(self.project.services[service].get("image", ""))
@@ -366,13 +411,16 @@ class Sandbox:
 
     def requests(self) -> Counter[tuple[str, str]]:
         """The packets with data that each service has sent to the ports of each other since :meth:`count_requests`."""
-        counted = firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id)))
+        counted = self.requests_by_address()
         services = self.services_by_address()
         by_link: Counter[tuple[str, str]] = Counter()
         for (sender, receiver), packets in counted.items():
             if sender in services and receiver in services and services[sender] != services[receiver]:
                 by_link[services[sender], services[receiver]] += packets
         return by_link
+
+    def requests_by_address(self) -> Counter[tuple[str, str]]:
+        return firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id)))
 
 
 def _copying() -> dict[str, Any]:

@@ -56,6 +56,13 @@ class Storage:
             paths += [use.path for use in uses if use.service == service and use.writes]
         return paths
 
+    def disks_at(self, service: str, path: str) -> list[str]:
+        """The volume that a service has at a path; or if each of its replicas has its own, all of these."""
+        for volume, uses in self._uses.items():
+            if any((use.service, use.path) == (service, path) for use in uses):
+                return self._replica_disks.get(volume, [volume])
+        return []
+
     def sharers(self, service: str, path: str) -> list[Use]:
         """The other containers' mounts of the disk that a service has at a path, those of its replicas too."""
         has_replicas = replicas(self._project.services[service]) > 1

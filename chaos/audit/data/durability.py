@@ -11,7 +11,7 @@ from functools import partial
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.store_discovery import connect, message_of, output_of
 from chaos.audit.data.stores import client_of
-from chaos.audit.gaps import NAMED_MAX, Gap, are_counted
+from chaos.audit.gaps import NAMED_MAX, Gap
 from chaos.audit.model import Layout, Store
 from chaos.audit.series import Experiment
 from reports.phrases import shortened
@@ -25,8 +25,8 @@ def durability_gaps(sandbox: Sandbox, layout: Layout) -> Iterator[Gap]:
             continue
         if layout.is_pooler(name) and not sandbox.kind_by_image(name):
             continue  # its database is asked
-        if store.settings is None and not are_counted(name, layout):
-            continue  # the missing login is a gap already
+        if store.settings is None:
+            continue  # without a login, the audit has no writes of its own that could mislead
         if doubts := list(_doubts(sandbox, name, store)):
             power_cuts = [Experiment("power-off", name), Experiment("power-off", name, writes=True)]
             yield Gap(f"durability:{name}", ". ".join(doubts), power_cuts)
@@ -34,9 +34,6 @@ def durability_gaps(sandbox: Sandbox, layout: Layout) -> Iterator[Gap]:
 
 def _doubts(sandbox: Sandbox, name: str, store: Store) -> Iterator[str]:
     unknown = f"{name} cannot be asked whether the application's tables or queues are durable"
-    if store.settings is None:
-        yield f"{unknown}: {store.why_no_client}"
-        return
     try:
         client = connect(sandbox, name, store)
         for kind, names, remedy in client.volatile_objects(partial(output_of, sandbox, name)):

@@ -12,15 +12,17 @@ from contextlib import suppress
 from functools import partial
 
 from blackstart.errors import Deviation
+from chaos.audit.controls.restarts import Restarts
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, File, declared_places, written_files
 from chaos.audit.data.store_discovery import connect, has_mark, write_mark
 from chaos.audit.load.journeys import Trials
-from chaos.audit.load.requesting import await_load, errors_at, orders_for
+from chaos.audit.load.requesting import await_load, await_pages, errors_at, orders_for, pages_of
 from chaos.audit.model import Layout, Store
 from chaos.audit.routes import Observation
 from chaos.audit.startup import PATIENCE_S, DoesNotStart, Startup
 from loadgen.journey.site import Failed
+from loadgen.journey.verification import NotRestarted
 from reports.phrases import counted, shortened
 
 WRITES = 3
@@ -32,7 +34,8 @@ READING_S = 15.0
 class Recreation:
     """One play. ``waves`` are the services in the order in which they were started."""
 
-    def __init__(self, sandbox: Sandbox, layout: Layout, waves: Sequence[Sequence[str]]) -> None:
+    def __init__(self, sandbox: Sandbox, layout: Layout, waves: Sequence[Sequence[str]], restarts: Restarts) -> None:
+        self._restarts = restarts
         self._sandbox = sandbox
         self._layout = layout
         self._waves = waves
@@ -42,7 +45,7 @@ class Recreation:
         self._stores: dict[str, Store] = {}
         """Those that a client can write to, and that should keep it."""
         for name, service in layout.services.items():
-            if service.store is not None and service.store.settings is not None and not service.store.cache:
+            if service.store is not None and service.store.settings is not None and service.store.keeps_data:
                 self._stores[name] = service.store
 
     def play(self) -> Observation:
@@ -58,11 +61,14 @@ class Recreation:
 
     def _play(self) -> None:
         writes, changed = self._write()
+        pages = pages_of(self._sandbox, self._layout.traffic)
         began_s = time.monotonic()
         self._sandbox.down(self._waves[::-1])
+        self._seen.services_checked = sum(service.replicas for service in self._layout.services.values())
         try:
             Startup(self._sandbox, self._layout).run()
             errors = await_load(self._sandbox, self._layout.traffic)
+            self._seen.redirected = await_pages(self._sandbox, self._layout.traffic, pages)
         finally:
             self._seen.healthy_s = self._seen.ended_s = time.monotonic() - began_s
         self._judge_stores()
@@ -85,7 +91,7 @@ class Recreation:
         try:
             writes = self._trials.await_writes()
             for name, store in self._stores.items():
-                write_mark(connect(self._sandbox, name, store), self._mark)
+                self._leave_mark(name, store)
         except Exception as error:  # each driver has its own
             raise Deviation(self._sandbox.project.redact(f"nothing could be written: {error}")) from None
         changed = {}
@@ -99,6 +105,13 @@ class Recreation:
             if outside := [file for file in dict.fromkeys(files) if file.is_data and file.place not in declared]:
                 changed[name] = outside
         return writes, changed
+
+    def _leave_mark(self, name: str, store: Store) -> None:
+        client = connect(self._sandbox, name, store)
+        write_mark(client, self._mark)
+        if not has_mark(client, self._mark):
+            raise Deviation(f"{name} does not show a value even before it is stopped")
+        write_mark(client, self._mark)  # a queue has given it up
 
     def _judge_stores(self) -> None:
         for name, store in self._stores.items():
@@ -147,6 +160,9 @@ class Recreation:
                 self._seen.doubts[f"ephemeral:{name}"] = f"{name}: {self._seen.vanished.pop(name)}"
             return
         what = f"{lost} of {counted(writes, 'write')} of the journeys cannot be found"
+        if not self._seen.vanished and (culprit := self._loses_writes_when_stopped()):
+            self._seen.lost_at_stop[culprit] = "the latest writes of the journeys cannot be found"
+            return
         for name, files in changed.items():
             paths = shortened([file.path for file in files])
             self._seen.vanished.setdefault(name, f"it writes {paths} outside the declared volumes")
@@ -154,6 +170,19 @@ class Recreation:
             self._seen.vanished[name] += f", and {what}"
         if not self._seen.vanished:
             self._seen.vanished["all"] = what
+
+    def _loses_writes_when_stopped(self) -> str:
+        """The first service that does so even with its container, if any. Then no volume is at fault."""
+        with suppress(Failed, NotRestarted):
+            for name in sorted(self._layout.services, key=lambda name: self._layout.store_of(name) is not None):
+                self._trials.forget_writes()
+                for _ in range(WRITES):
+                    self._trials.write()
+                self._trials.await_writes()
+                self._restarts.restart([[name]])
+                if self._lost_writes():
+                    return name
+        return ""
 
     def _lost_writes(self) -> int:
         """A proxy says "not found" while its application starts, so a miss counts only after some time."""

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from chaos.audit import gaps
 from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.data.files import DATA, File, databases_in, declared_places, is_disposable, written_files
+from chaos.audit.data.files import DATA, EVER, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
 from chaos.audit.gaps import Gap
 from chaos.audit.model import Layout, Volume
@@ -39,20 +39,13 @@ def changed_data(sandbox: Sandbox, since_wall_s: float) -> set[Changed]:
 
 
 class VolumeSurvey:
-    """Adds volumes and undeclared data to a layout. ``by_load`` and ``by_journeys`` are what these have written."""
+    """Adds volumes and undeclared data to a layout. ``by_load`` is what the load has written."""
 
-    def __init__(
-        self,
-        sandbox: Sandbox,
-        layout: Layout,
-        by_load: Collection[Changed],
-        by_journeys: Collection[Changed],
-    ) -> None:
+    def __init__(self, sandbox: Sandbox, layout: Layout, by_load: Collection[Changed]) -> None:
         self.gaps: list[Gap] = []
         self._sandbox = sandbox
         self._layout = layout
         self._by_load = {(file.service, file.volume) for file in by_load}
-        self._by_journeys = {(file.service, file.volume) for file in by_journeys}
         self._claimed: set[tuple[str, str]] = set()
         """The mounts of shared volumes whose experiments strike another service."""
 
@@ -62,7 +55,7 @@ class VolumeSurvey:
         for name in self._in_order_of_claim():
             service = self._layout.services[name]
             service = self._layout.services[name] = replace(service, jobs=self._jobs_beside(name))
-            if name not in running or (service.store is not None and service.store.cache):
+            if name not in running or (service.store is not None and not service.store.keeps_data):
                 continue
             container = running[name][0]
             files = written_files(self._sandbox, container)
@@ -73,6 +66,7 @@ class VolumeSurvey:
             self._layout.services[name] = replace(service, volumes=volumes, log_files=logs[:LOG_FILES_MAX])
             if paths := self._undeclared(name, container, files):
                 undeclared[name] = paths
+            self._note_anonymous(name, container, files, paths)
         self._layout.undeclared = undeclared
 
     def _in_order_of_claim(self) -> list[str]:
@@ -139,11 +133,22 @@ class VolumeSurvey:
         return Volume(path, tuple(sharers), tuple(intact), has_data=bool(data), overlaps=overlaps)
 
     def _note_uncounted(self, name: str, path: str, data: Sequence[File]) -> None:
-        """Only a journey can say what a power cut has lost of an application's own files."""
-        if (name, path) in self._by_journeys:
-            return
+        """Only a journey can say what a power cut has lost of an application's own files. The gap stays until one
+        has noticed a planted loss of them."""
         is_alive = any(file.is_sqlite for file in data) or (name, path) in self._by_load
         self.gaps.append(gaps.of_volume(name, path, is_optional=self._may_be_left_out(path) and not is_alive))
+
+    def _note_anonymous(self, name: str, container: Inspected, files: Sequence[File], judged: Sequence[str]) -> None:
+        """That a journey's writes outlast 'down' and 'up' says nothing of these volumes. ``judged`` are the paths that
+        the experiment ``recreate`` looks at itself."""
+        mounted = {mount["target"] for mount in self._sandbox.project.services[name]["volumes"]}
+        # A start script may fill an image's own VOLUME with files that keep their old times.
+        of_the_image = written_files(self._sandbox, container, EVER, layer=False)
+        candidates = [*files, *(file for file in of_the_image if file.place not in mounted)]
+        places = {file.place for file in candidates if file.place and file.is_data}
+        for place in sorted(places - declared_places(self._sandbox, name)):
+            if not any(PurePosixPath(path).is_relative_to(place) for path in judged):
+                self.gaps.append(gaps.of_anonymous_volume(name, place))
 
     def _can_be_checked(self, name: str, container: Inspected, database: str) -> bool:
         try:

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from blackstart.errors import Deviation, InputError
 from chaos.audit.copy.sandbox import Sandbox
@@ -14,7 +15,7 @@ from chaos.audit.load.reach import Reach, Use
 from chaos.audit.model import Traffic
 from loadgen.custom.recorder import Orders
 from loadgen.journey import file
-from loadgen.journey.proof import Unproven
+from loadgen.journey.proof import Doubled, Unproven
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
 from loadgen.workloads.journey import Written
@@ -26,13 +27,18 @@ AFTERWARDS_S = 1.0
 """For work in the background."""
 
 
+class DoublesWrites(Deviation):
+    """The proof of a journey has found one of its writes twice."""
+
+
 class Trials:
     """The journeys on one copy. ``orders`` is asked for each request, because new containers have new addresses."""
 
     def __init__(self, sandbox: Sandbox, orders: Callable[[], Orders]) -> None:
         self._sandbox = sandbox
         self._orders = orders
-        self._proven: list[Trial] = []
+        self.journeys: list[Trial] = []
+        """Those that have proved themselves."""
         self._written: list[tuple[Trial, Written]] = []
 
     def proven(self, traffic: Traffic, gaps: list[Gap]) -> Traffic:
@@ -45,7 +51,9 @@ class Trials:
             self._sandbox.say(f"trying {name}")
             trial = Trial(name, file.parse(text, name, os.environ), self._orders)
             try:
-                trial.prove(self._execute)
+                trial.prove(partial(self._execute, traffic))
+            except Doubled as why:
+                raise DoublesWrites(str(why)) from None
             except Unproven as why:
                 problem = self._sandbox.project.redact(f"{name} does not prove itself: {why}")
                 if name not in traffic.generated:
@@ -56,17 +64,18 @@ class Trials:
                     gaps.append(Gap(f"route:{path}", f"GET {path}: it has no example, and {name} does not work"))
                 continue
             kept[name] = text
-            self._proven.append(trial)
+            self.journeys.append(trial)
         return replace(traffic, journeys=kept, host=traffic.host if kept else "")
 
-    def _execute(self, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+    def _execute(self, traffic: Traffic, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
+        service = traffic.services_by_role.get(service.lower(), service)
         if service not in self._sandbox.containers():
             raise InputError(f"a journey's setup names the service '{service}', which the project does not have")
         return self._sandbox.execute(service, argv, timeout_s)
 
     def write(self) -> None:
         """Write once with each journey, and read that back as the load does."""
-        for trial in self._proven:
+        for trial in self.journeys:
             with suppress(Failed):
                 written = trial.visitor.write(trial.terms)
                 self._written.append((trial, written))
@@ -76,7 +85,7 @@ class Trials:
         """The links that a write uses, and the time of a write with its read."""
 
         def write_only() -> None:
-            for trial in self._proven:
+            for trial in self.journeys:
                 with suppress(Failed):
                     trial.visitor.write(trial.terms)
 
@@ -88,6 +97,9 @@ class Trials:
             self._sandbox.sleep(POLL_S)
         self._written = [entry for entry in self._written if entry not in missing]
         return len(self._written)
+
+    def forget_writes(self) -> None:
+        self._written.clear()
 
     def lost(self) -> int:
         """How many of those writes cannot be found any more. Raises :class:`Failed`."""

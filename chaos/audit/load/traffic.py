@@ -20,7 +20,7 @@ from chaos.audit.model import Traffic, role_of
 from chaos.journeys.draft import file_name
 from chaos.journeys.from_specification import journeys_of
 from chaos.journeys.specification import Specification
-from chaos.systems.external.file import JOURNEYS_MAX, OwnLoad
+from chaos.systems.external.file import JOURNEYS_MAX, TargetFile
 from chaos.systems.external.load import require_locust
 from loadgen.custom.ports import host_and_port, is_localhost
 from loadgen.journey import file as journey_file
@@ -66,14 +66,35 @@ def traffic_of(
     return traffic, []
 
 
-def traffic_as_in(load: OwnLoad, project: Project) -> Traffic:
-    """The URLs of a target file, so that discovery waits for them."""
-    by_role = {role_of(name): name for name in project.services}
+def traffic_as_in(targets: TargetFile, project: Project) -> Traffic:
+    """The URLs of a target file's load, so that discovery waits for them."""
+    load = targets.load
+    assert load is not None
+    by_role = _services_by_role(targets, project)
     ports = {}
     for port, destination in load.ports.items():
         role, _, inside = destination.partition(":")
         ports[int(port)] = (by_role.get(role, role), int(inside))
-    return Traffic(ports, tuple(load.urls), aliases=tuple(name.lower() for name in load.aliases))
+    aliases = tuple(name.lower() for name in load.aliases)
+    return Traffic(ports, tuple(load.urls), aliases=aliases, services_by_role=by_role)
+
+
+def journeys_as_in(targets: TargetFile, beside: Path, project: Project) -> Traffic:
+    """The same with its journeys, so that they get their controls."""
+    assert targets.load is not None
+    texts = _texts_of([beside / name for name in targets.load.journey])
+    return replace(traffic_as_in(targets, project), host=str(targets.load.host), journeys=texts)
+
+
+def _services_by_role(targets: TargetFile, project: Project) -> dict[str, str]:
+    services = {role_of(name): name for name in project.services}
+    for name, service in project.services.items():
+        if role := (service.get("labels") or {}).get("blackstart.role"):
+            services.setdefault(role.lower(), name)
+    for name, node in targets.nodes.items():
+        services[name] = node.service or services.get(name, name)
+        services.setdefault(node.role or name, services[name])
+    return services
 
 
 def _origin(url: str) -> str:

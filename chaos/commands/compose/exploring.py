@@ -22,7 +22,9 @@ from blackstart._shared.documents.variables import Variables, settings
 from blackstart.claims import EXIT_CODES, Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from chaos.audit.environment import CopyEnvironment
-from chaos.audit.exploring import gaps_of_a_search, target_file_for
+from chaos.audit.exploring import claims_of_controls, gaps_of_a_search, target_file_for
+from chaos.audit.gaps import Gap
+from chaos.audit.load.traffic import journeys_as_in
 from chaos.audit.runner import NamesNoCopy, targets_on
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.options import TIMEOUT_S, Subject
@@ -73,8 +75,8 @@ class Place(NamedTuple):
     environment: Environment
     path: Path
     targets: file.TargetFile
-    gaps: Sequence[Claim] = ()
-    """What a target file that was written for the project cannot test."""
+    known: Sequence[Claim] = ()
+    """The results of the controls, and what a target file that was written for the project cannot test."""
 
 
 def explore(request: Request) -> int:
@@ -104,7 +106,7 @@ def explore(request: Request) -> int:
             stop = Stop("aborted", str(error))
             _say(f"the search ends: {error}")
         finally:
-            record.conclude(survives, stop, place.gaps)
+            record.conclude(survives, stop, place.known)
             record.write(directory)
         # Before the copy is removed, which an impatient user may interrupt.
         _show(record, request, place, directory, results(beside_json=request.as_json))
@@ -151,8 +153,18 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
             error.message, hint=f"{error.hint}\nOr, to break the running system itself: --in-place"
         ) from None
     subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
-    with subject.environment(path, request.values) as environment:
-        yield Place(environment, path, targets)
+    assert targets.load is not None
+    if not targets.load.journey:
+        with subject.environment(path, request.values) as environment:
+            yield Place(environment, path, targets)
+        return
+    traffic = journeys_as_in(targets, path.parent, subject.project)
+    with (
+        tempfile.TemporaryDirectory() as scratch,
+        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+    ):
+        known = claims_of_controls(discovery.controls) + gaps_of_a_search(discovery.gaps_of_controls)
+        yield Place(CopyEnvironment(runner, path), path, targets, known)
 
 
 @contextmanager
@@ -170,10 +182,13 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
             make_directory(directory)
             for name, text in texts.items():
                 (directory / name).write_text(text, encoding="utf-8")
-        subject.say("starting the copy afresh")
-        runner.restart()  # as for every later play: discovery has written to it
+        if not runner.is_fresh:
+            subject.say("starting the copy afresh")
+            runner.restart()  # as for every later play: discovery has written to it
         targets = _checked(targets_on("copy", path), path)
-        yield Place(CopyEnvironment(runner, path), path, targets, gaps_of_a_search(discovery.gaps))
+        hooks = [Gap(part.id, part.why) for part in subject.left_out if part.are_hooks]
+        known = claims_of_controls(discovery.controls) + gaps_of_a_search(discovery.gaps + hooks)
+        yield Place(CopyEnvironment(runner, path), path, targets, known)
 
 
 def _checked(targets: file.TargetFile, path: Path) -> file.TargetFile:

@@ -143,12 +143,13 @@ class Subject:
     @contextmanager
     def environment(self, targets: Path, values: Sequence[str] = ()) -> Iterator[CopyEnvironment]:
         """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
-        load = targets_on("copy", targets, values).load
+        written = targets_on("copy", targets, values)
+        load = written.load
         with tempfile.TemporaryDirectory() as scratch, self._runner(Path(scratch), TIMEOUT_S) as runner:
             if load is None or load.client:
                 Discovery(runner).identify()
             elif load.urls:
-                Discovery(runner).run(traffic_as_in(load, self.project))
+                Discovery(runner).run(traffic_as_in(written, self.project))
             else:  # an application may listen long before it answers
                 traffic, _ = self.traffic(None, None, None, None, generate=False, follow=False)
                 Discovery(runner).run(traffic)

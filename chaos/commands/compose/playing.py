@@ -11,6 +11,7 @@ from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
 from chaos.audit import gaps
 from chaos.audit.auditor import Auditor
+from chaos.audit.controls.baseline import FlawWithoutFault
 from chaos.audit.copies import Copies, available_bytes, copies_for, queue_of
 from chaos.audit.describing import describe
 from chaos.audit.discovery import BaselineFails, Discovery
@@ -33,6 +34,7 @@ def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result:
     try:
         with subject.running(traffic, directory, limits.timeout_s) as (runner, discovery):
             describe(result, runner.layout, subject.project)
+            result.controls = discovery.controls
             result.untested += [gap.as_untested(only) for gap in discovery.gaps]
             if limits.requires_alerts and runner.layout.monitoring is None:
                 why = "--require-alerts needs a Prometheus with alerting rules in the project, and a load"
@@ -44,13 +46,13 @@ def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result:
         stop = None
     except (KeyboardInterrupt, Interrupted, Deviation) as error:
         stop = _stop_for(error, result)
-        if not result.services:
+        if not (result.services or result.findings):
             raise
         result.untested.append(Untested("untested:rest", f"the audit ended early: {stop.reason}", blocks=True))
     finally:
         result.seconds = round(time.monotonic() - began, 1)
         result.conclude(stop)
-        if any(directory.iterdir()) or result.log:
+        if any(directory.iterdir()) or result.log or result.findings:
             render.publish(result, directory)
         else:
             directory.rmdir()
@@ -60,6 +62,9 @@ def _stop_for(error: BaseException, result: Audit) -> Stop:
     """Why the audit has ended early. What a copy that does not work has printed goes into the result."""
     if not isinstance(error, Deviation):
         return Stop("interrupted", str(error) or "a person stopped it")
+    if isinstance(error, FlawWithoutFault):
+        result.add(error.finding)
+        return Stop("aborted", "writes go wrong without any fault, so no fault can be judged")
     result.log = error.hint or ""
     if isinstance(error, BaselineFails) and error.run:
         result.run = error.run

@@ -103,6 +103,9 @@ def discovered(audit: Audit) -> None:
     calls = [f"{caller} -> {name}" for caller, name in audit.dependencies]
     for title, parts in {"data stores": stores, "dependencies": calls, "routes": list(audit.routes)}.items():
         _print(console(), f"{title}: {', '.join(parts) or 'none'}")
+    for control in audit.controls:
+        if control.noticed_by:
+            _print(console(), control.clause)
     for gap in audit.gaps():
         _print(console(), f"warning: {gap.why}", "yellow")
 

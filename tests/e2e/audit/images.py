@@ -75,6 +75,10 @@ def rabbitmq_stand_in():
     return image_from(text, "rabbitmq")
 
 
+def nginx_stand_in():
+    return image_of(["nginx"], {})
+
+
 def monitoring_stand_ins():
     """Debian's Prometheus and Alertmanager, which read their settings where the usual images do."""
     commands = {

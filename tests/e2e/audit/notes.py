@@ -131,5 +131,7 @@ if sys.argv[1:]:
 database = sqlite3.connect(os.environ.get("DATABASE", ":memory:"), isolation_level=None)
 database.execute(f"PRAGMA synchronous = {os.environ.get('SYNCHRONOUS', 'EXTRA')}")
 database.execute("CREATE TABLE IF NOT EXISTS notes (text)")
+if "BUFFERS" in os.environ:
+    database.execute("BEGIN")  # and it never commits
 socket.getfqdn, HTTPServer.request_queue_size = str, 200
 HTTPServer(("", 8000), Handler).serve_forever()

@@ -80,14 +80,16 @@ def test_a_damaged_database_and_vanished_data_are_findings_at_once(tmp_path):
 
 
 def test_files_that_may_be_data_keep_the_audit_from_passing():
-    result = audited(RECREATE, Observation(doubts={"ephemeral:client": "it writes /app/x.json"}))
+    result = audited(RECREATE, Observation(services_checked=3, doubts={"ephemeral:client": "it writes /app/x.json"}))
     assert (result.verdict, "[untested:ephemeral:client]" in result.headline) == ("invalid", True)
 
 
 def test_the_first_sentence_says_what_was_proved():
-    assert "db kept 411 writes through a power cut" in audited(CUT_POWER, seen(writes=Writes(411, 0, None))).headline
+    assert "db kept 411 writes of the audit's own" in audited(CUT_POWER, seen(writes=Writes(411, 0, None))).headline
     kept = seen(ERROR, journey=CheckResult(name="journey", result="ok", looked_at=50, counts={"lost": 0}))
-    result = audited(POWER_OFF._replace(writes=True), *[kept] * CUTS_UNDER_JOURNEYS, layout=WITH_FILES)
+    assert "outlasted" not in audited(POWER_OFF._replace(writes=True), kept, layout=WITH_FILES).headline
+    controlled = replace(WITH_FILES, journeys_data={("client", "/data")})
+    result = audited(POWER_OFF._replace(writes=True), *[kept] * CUTS_UNDER_JOURNEYS, layout=controlled)
     assert "150 writes of the journeys outlasted 3 power cuts of client" in result.headline
 
 
@@ -97,6 +99,7 @@ def test_the_first_sentence_says_what_was_proved():
 def test_a_store_under_journeys_loses_power_just_after_a_write_and_with_a_slow_disk(can_be_slowed, slowed):
     services = {**LAYOUT.services, "db": Service(store=Store("other", False, "/data"))}
     layout = replace(LAYOUT, services=services, traffic=replace(LAYOUT.traffic, journeys={"notes.yaml": ""}))
+    layout.journeys_data = {("db", "/data")}
     played = []
 
     def play(experiment, *_):

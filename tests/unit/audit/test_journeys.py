@@ -7,7 +7,7 @@ import pytest
 from blackstart.workload import Completion
 from chaos.audit.auditor import CUTS_MAX
 from chaos.audit.model import Service, Store
-from chaos.audit.observing import writes_between
+from chaos.audit.observing import count_writes
 from chaos.audit.playbooks import playbook
 from chaos.audit.series import Experiment, series
 from chaos.audit.turns import Turns
@@ -19,10 +19,12 @@ from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, LAYOUT, audit_of, audited, seen
+from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, LAYOUT, audit_of, audit_of_series, audited, seen
 
 HASTY = Service(store=Store("postgres", False, "/pg", {}, persistence=Persistence(unsafe=("synchronous_commit=off",))))
-WRITING = replace(LAYOUT, services=LAYOUT.services | {"db": HASTY}, write_links={("client", "db")})
+WRITING = replace(
+    LAYOUT, services=LAYOUT.services | {"db": HASTY}, write_links={("client", "db")}, journeys_data={("db", "/pg")}
+)
 POWER_OFF = Experiment("power-off", "db")
 RESPONSE_LOST = Experiment("response-lost", "db", "client")
 
@@ -31,7 +33,7 @@ def showing(fate=None, result="ok"):
     counts = dict.fromkeys([*FATES, "not-listed"], 0)
     if fate is None:
         return seen(journey=CheckResult(name="journey", result=result, looked_at=9, counts=counts))
-    findings = [{"fate": fate, "request": "POST /orders"}]
+    findings = [{"fate": fate, "request": "POST /orders", "fault": "crash"}]
     check = CheckResult(name="journey", result="failed", looked_at=9, findings=findings, counts=counts | {fate: 1})
     return seen(journey=check)
 
@@ -137,7 +139,9 @@ def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp
     ledger.close()
     history = History.read(tmp_path, start_ns)
     _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
-    assert writes_between(second_s, last_s, history, ["orders", "refunds"]) == {"orders": 2, "refunds": 0}
+    play = replace(seen(), injected_s=second_s, healing_s=last_s)
+    count_writes(play, history, ["orders", "refunds"])
+    assert (play.exposed_writes, play.attempted_writes["orders"]) == ({"orders": 2, "refunds": 0}, 3)
 
 
 def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_read():
@@ -149,3 +153,38 @@ def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_rea
 def test_nor_does_an_accepted_store_that_stays_down_hide_that_its_clients_writes_were_not_counted():
     result = audited(CUT_POWER, seen(down={"db": "it is not running"}), accepted=["down:db"])
     assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:power-off:db:writes"])
+
+
+def test_a_write_of_many_round_trips_gets_a_fault_under_which_it_commits():
+    def twelve_round_trips(experiment, *_):
+        (action,) = playbook(experiment, with_a_journey(5), 10, 60)["method"]
+        attempted = 5 * action["for"]
+        stored = round(attempted * (1 - action["with"]["percent"] / 100) ** 11)
+        return replace(exposing(orders=stored), attempted_writes={"orders": attempted})
+
+    assert audit_of(RESPONSE_LOST, twelve_round_trips).verdict == "passed"
+
+
+def test_a_write_that_is_confirmed_while_the_disk_is_full_is_a_finding_of_its_own():
+    experiments = [POWER_OFF, Experiment("disk-full", "db")]
+    _, full = audit_of_series(experiments, lambda *_: showing("lost"), layout=WRITING).findings
+    assert (full.id, full.detail, "if the disk is full" in full.remedy) == ("loss:db:disk-full", "", True)
+    assert audit_of_series(experiments, lambda *_: showing("lost"), ["loss:db"]).verdict == "passed"
+
+
+def test_a_play_in_which_the_reads_agree_does_not_make_up_for_one_in_which_they_do_not():
+    disagreeing = showing(result="unknown")
+    disagreeing.journey.counts["disagreeing"] = 1
+    assert audited(CRASH, disagreeing, showing()).verdict == "invalid"
+
+
+def test_an_accepted_duplicate_does_not_hide_writes_that_could_not_be_read():
+    play = showing("duplicated")
+    play.journey.counts["doubts"] = 1
+    assert audited(CRASH, play, play, accepted=["duplicate:db"]).verdict == "invalid"
+
+
+def test_power_cuts_that_could_not_be_repeated_are_a_gap():
+    plays = iter([showing()])
+    result = audit_of(POWER_OFF, lambda *_: next(plays, seen(trouble="no steady state", is_first=True)), layout=WRITING)
+    assert (result.verdict, "not played often enough" in result.headline) == ("invalid", True)

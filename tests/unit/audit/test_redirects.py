@@ -37,4 +37,6 @@ def test_new_containers_may_redirect_only_while_they_start(monkeypatch, redirect
     monkeypatch.setattr(urls, "reply_to", lambda *_, **__: REDIRECT if sum(slept) < redirects_for_s else PAGE)
     sandbox = SimpleNamespace(running=dict, say=id, sleep=slept.append)
     redirected = requesting.await_pages(sandbox, LAYOUT.traffic, LAYOUT.traffic.urls)
-    assert [finding.id for finding in audited(RECREATE, Observation(redirected=redirected)).findings] == findings
+    assert [
+        finding.id for finding in audited(RECREATE, Observation(services_checked=3, redirected=redirected)).findings
+    ] == findings

@@ -8,7 +8,7 @@ from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.storage import Storage
 from chaos.audit.data import volumes
 from chaos.audit.data.files import File
-from chaos.audit.data.volumes import Changed, VolumeSurvey
+from chaos.audit.data.volumes import VolumeSurvey
 from chaos.audit.model import Layout, Service, Store, Traffic
 from chaos.audit.playbooks import target_file
 from chaos.audit.series import Experiment
@@ -21,7 +21,7 @@ def survey(monkeypatch, tmp_path):
         (tmp_path / name).parent.mkdir()
         (tmp_path / name).touch()
 
-    def run(mount, written=(), found=(), by_journey=False, has_journey=False, store=None):
+    def run(mount, written=(), found=(), has_journey=False, store=None):
         mount = mount.replace("./", f"{tmp_path}/")
         place = mount.rpartition(":")[2]
         services = {"web": {"volumes": [mount]}, "migrate": {"volumes": [mount]}}
@@ -37,12 +37,12 @@ def survey(monkeypatch, tmp_path):
             ]
             return [file._replace(size=0) if file.path == "/.dockerenv" else file for file in files]
 
-        monkeypatch.setattr(volumes, "written_files", lambda *_: as_files(written))
+        monkeypatch.setattr(volumes, "written_files", lambda *_, **__: as_files(written))
         monkeypatch.setattr(volumes, "databases_in", lambda *_: as_files(found))
         monkeypatch.setattr(volumes, "damage_in", lambda *_: "")
-        traffic = Traffic(journeys={"notes.yaml": ""} if by_journey or has_journey else {})
+        traffic = Traffic(journeys={"notes.yaml": ""} if has_journey else {})
         layout = Layout({"web": Service(port=80, store=store)}, traffic)
-        survey = VolumeSurvey(sandbox, layout, (), [Changed("web", place, "")] if by_journey else ())
+        survey = VolumeSurvey(sandbox, layout, ())
         survey.run()
         return layout, [gap.what for gap in survey.gaps if gap.as_untested(()).blocks]
 
@@ -53,7 +53,8 @@ def survey(monkeypatch, tmp_path):
     ("mount", "how", "is_played", "blocks"),
     [
         ("state:/state", {"written": ["/state/a.json"]}, True, True),
-        ("state:/state", {"written": ["/state/a.json"], "by_journey": True}, True, False),
+        ("/state", {"written": ["/state/a.json"], "has_journey": True}, True, True),
+        ("/var/cache", {"written": ["/var/cache/page"]}, True, False),
         ("state:/state", {"written": ["/state/a.json"], "has_journey": True}, True, False),
         ("state:/state", {"written": ["/state/a.db"], "has_journey": True}, True, True),
         ("state:/state", {"written": ["/state/app.log"]}, True, True),

@@ -191,7 +191,7 @@ def test_what_a_redis_with_only_expiring_keys_loses_is_a_gap_until_it_is_labelle
     layout = replace(LAYOUT, services=LAYOUT.services | {"redis": Service(store=store)})
     for experiment, evidence, label in (
         (CUT_POWER._replace(service="redis"), seen(writes=Writes(100, 9, None)), "untested:loss:redis"),
-        (RECREATE, Observation(vanished={"redis": "a value is gone"}), "untested:ephemeral:redis"),
+        (RECREATE, Observation(services_checked=3, vanished={"redis": "a value is gone"}), "untested:ephemeral:redis"),
     ):
         result = audited(experiment, evidence, layout=layout)
         assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", [label])

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import errno
+import fcntl
 import os
 import shutil
 import stat
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from chaos.machines.agent.hostops import make_disks, op
+from chaos.machines.agent.hostops import make_disks, op, wait_unmounted
 from chaos.machines.agent.targetops.disks import while_mounted
 from chaos.machines.agent.targetops.inside import libc
 
 CODE = ("__pycache__", "node_modules", "site-packages", ".git")
 SQLITE = b"SQLite format 3\0"
+BLKFLSBUF = 0x1261
 
 
 def entries(
@@ -102,6 +105,32 @@ def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: f
 
     while_mounted(device, path, fill)
     return device
+
+
+@op
+def copy_image(source: str, target: str, device: str, timeout_s: float = 0.0) -> None:
+    """Copy a disk's image with its holes, once the loop device over one of the two is unmounted."""
+    wait_unmounted([device])
+    with open(source, "rb") as original, open(target, "wb") as copy, open(device, "rb") as disk:
+        copy.truncate(os.fstat(original.fileno()).st_size)
+        for offset, end in _extents(original.fileno()):
+            while offset < end:
+                offset += os.copy_file_range(original.fileno(), copy.fileno(), end - offset, offset, offset)
+        fcntl.ioctl(disk, BLKFLSBUF)  # the kernel may have cached blocks of the device
+
+
+def _extents(descriptor: int) -> Iterator[tuple[int, int]]:
+    """The start and the end of each part of a file that is no hole."""
+    end = 0
+    while True:
+        try:
+            start = os.lseek(descriptor, end, os.SEEK_DATA)
+        except OSError as error:
+            if error.errno == errno.ENXIO:
+                return
+            raise
+        end = os.lseek(descriptor, start, os.SEEK_HOLE)
+        yield start, end
 
 
 @op

@@ -1,0 +1,140 @@
+"""The positive control: makes volumes of the private copy lose writes, and sees which journeys notice.
+
+The journeys write, the volumes' state is saved, they write again, and the volumes are put back. Then everything is read
+as after a fault. A journey has noticed if it finds the earlier writes, and misses the later ones.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from blackstart.errors import Deviation
+from chaos.audit.model import Place
+from chaos.audit.runner import Runner
+from loadgen.journey.final_reads import Sightings
+from loadgen.journey.list_gaps import SAME_TIME_S
+from loadgen.journey.site import Failed
+from loadgen.journey.trial import Trial
+from loadgen.journey.verification import NotRestarted, Verification, write_some
+from loadgen.journey.visitor import Ledger
+from loadgen.workloads.journey import Written
+from reports.audit.result import Control, volumes_in_words
+from reports.rundir.clock import boot_s
+
+KEPT, UNREAD, READ, LATER = 2, 6, 2, 2
+"""The numbers of each journey's writes. The unread ones are many, because their ids may be given out again."""
+SETTLE_S = 0.0
+PATIENCE_S = 10.0
+
+
+class Writes(NamedTuple):
+    """Those of one journey."""
+
+    kept: Sequence[Written]
+    """They are in the saved state."""
+    unread: Sequence[Written]
+    read: Sequence[Written]
+    """Both are lost. Only these have been read before, as the load reads some."""
+
+
+def plant_losses(runner: Runner, groups: Sequence[Sequence[Place]]) -> list[Control]:
+    """Play the control of each group of volumes. The copy is new afterwards."""
+    controls = []
+    for places in groups:
+        runner.sandbox.say(f"making {volumes_in_words(places)} lose data, to see whether the journeys notice")
+        began_s = time.monotonic()
+        control = Control(volumes=list(places))
+        try:
+            _Planting(runner, control).play()
+        except (NotRestarted, Deviation) as error:
+            control.trouble = runner.sandbox.project.redact(str(error))
+        if control.missing or control.trouble or places is groups[-1]:
+            runner.sandbox.say("starting the copy afresh")
+            runner.restart()
+        control.seconds = round(time.monotonic() - began_s, 1)
+        controls.append(control)
+    return controls
+
+
+class _Planting:
+    """One control, which it fills in."""
+
+    def __init__(self, runner: Runner, control: Control) -> None:
+        self._runner = runner
+        self._control = control
+        self._trials = {trial.terms.source: trial for trial in runner.proven_journeys()}
+
+    def play(self) -> None:
+        restarts, places = self._runner.restarts, self._control.volumes
+        kept = self._write(KEPT)
+        restarts.save(places)
+        self._runner.sandbox.sleep(SAME_TIME_S)  # or a list could not tell which writes are older
+        doomed = self._write(UNREAD + READ)
+        writes = {source: Writes(kept[source], doomed[source][:UNREAD], doomed[source][UNREAD:]) for source in kept}
+        for source, trial in self._trials.items():
+            for written in writes[source].read:
+                with suppress(Failed):
+                    trial.visitor.read(written)
+        restarts.restore(places)
+        self._runner.sandbox.sleep(SAME_TIME_S)
+        everything = []
+        for source, trial in self._trials.items():
+            # The load, too, goes on after a fault.
+            everything += [*kept[source], *doomed[source], *_write_with(trial, LATER)]
+        sightings = self._read(everything)
+        for source in self._trials:
+            self._judge(source, writes[source], sightings)
+
+    def _write(self, count: int) -> dict[str, list[Written]]:
+        """Write with each journey, and wait until the work in the background must be done."""
+        writes = {}
+        for source, trial in self._trials.items():
+            writes[source] = _write_with(trial, count)
+            if len(writes[source]) < count:
+                self._runner.restarts.restart_callers()  # they may never reconnect to a store that was stopped
+                writes[source] = _write_with(trial, count)
+            if len(writes[source]) < count:
+                raise Deviation(f"{source} cannot write")
+        self._runner.sandbox.sleep(max(of_source[-1].due_s for of_source in writes.values()) - boot_s())
+        return writes
+
+    def _read(self, writes: Sequence[Written]) -> Sightings:
+        verification = Verification(
+            lambda source, ledger: self._trials[source].new_visitor(ledger),
+            SETTLE_S,
+            PATIENCE_S,
+            self._runner.sandbox.say,
+        )
+        ledger = Ledger(None)
+        if self._runner.layout.callers_and_caches:
+            results = verification.read_past_caches(writes, ledger, ledger, self._runner.restarts.restart_callers)
+        else:
+            results = verification.read(writes, ledger)
+        sightings: Sightings = {}
+        for reads in results:
+            sightings |= reads.sightings
+        return sightings
+
+    def _judge(self, source: str, writes: Writes, sightings: Sightings) -> None:
+        control = self._control
+        earlier = [sightings[written.value] for written in writes.kept]
+        if None in earlier:
+            control.trouble = f"{source} could not read its earlier writes either, as when its login fails"
+            return
+        if not all(earlier):
+            control.trouble = f"{source} lacks earlier writes too: a restart loses them, or it reads only the latest"
+            return
+        # A read that keeps failing beside others that succeed also keeps a run from passing.
+        if any(sightings[written.value] for written in writes.unread):
+            return
+        planted = [*writes.unread, *writes.read]
+        control.noticed_by.append(source)
+        control.planted += len(planted)
+        control.missing += sum(not sightings[written.value] for written in planted)
+
+
+def _write_with(trial: Trial, count: int) -> list[Written]:
+    return write_some(trial.visitor, trial.terms, count, PATIENCE_S)

@@ -1,0 +1,64 @@
+"""Which volumes lose data in the controls, and which services are restarted to get past caches. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from chaos.audit.model import Layout, Link, Place
+
+
+def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[Place]]:
+    """The volumes with data, in groups that must go back together; those of stores first."""
+    groups: list[list[Place]] = []
+    for name, service in layout.services.items():
+        if name in left_out or (service.store is not None and not service.store.keeps_data):
+            continue
+        for disk in service.disks():
+            if disk.has_data:
+                groups = _with_place(groups, (name, disk.path), layout)
+    return sorted(groups, key=lambda group: layout.store_of(group[0][0]) is None)
+
+
+def _with_place(groups: list[list[Place]], place: Place, layout: Layout) -> list[list[Place]]:
+    others, joined = [], [place]
+    for group in groups:
+        if any(_belong_together(place, member, layout) for member in group):
+            joined += group
+        else:
+            others.append(group)
+    return [*others, sorted(joined)]
+
+
+def _belong_together(first: Place, second: Place, layout: Layout) -> bool:
+    """A store would not start with its log ahead of its tables, and a replica would bring back what another lost."""
+    (name, path), (other, other_path) = first, second
+    store, other_store = layout.store_of(name), layout.store_of(other)
+    links = {(name, other), (other, name)} & layout.links.keys()
+    if store is None or other_store is None:
+        return len(links) == 2 and path == other_path  # the nodes of a store that the audit does not know
+    return name == other or (bool(links) and store.kind == other_store.kind)
+
+
+def callers_and_caches(layout: Layout, declared: Collection[Link], left_out: Collection[str] = ()) -> list[list[str]]:
+    """The services that may show a write from memory, and those that call them, in waves: the called ones first."""
+    services = layout.services.keys() - set(left_out)
+    links = {link for link in (*layout.links, *declared) if set(link) <= services}
+    reached = _reachable(layout.traffic.services() & services, links)
+    stores = {name for name in services if (store := layout.store_of(name)) and not store.cache}
+    # A caller might not get over the restart of what it calls, which is the question of another experiment.
+    backwards = {(name, caller) for caller, name in links if caller not in stores}
+    waiting = _reachable(reached - stores, backwards)
+    waves = []
+    while waiting:
+        blocked = {caller for caller, name in links if name in waiting}
+        wave = waiting - blocked or waiting  # those that call each other start together
+        waves.append(sorted(wave))
+        waiting = waiting - wave
+    return waves
+
+
+def _reachable(origins: set[str], links: Collection[Link]) -> set[str]:
+    reached = set(origins)
+    while more := {name for caller, name in links if caller in reached} - reached:
+        reached |= more
+    return reached

@@ -1,0 +1,191 @@
+"""A generated application in memory, on a virtual clock, and the journey that is made from a recording of it."""
+
+import json
+import sys
+from contextlib import contextmanager, nullcontext
+from email.message import Message
+from random import Random
+from types import SimpleNamespace
+from urllib.parse import urlencode
+
+import pytest
+
+from chaos.journeys.from_recording import journey_of
+from chaos.journeys.recording import read_recording
+from loadgen.journey import final_reads
+from loadgen.journey.answers import Answer
+from loadgen.journey.site import Site
+from tests.helpers.applications.application import PASSWORD, Application, ResponseLost, StoreDown
+
+HOST = "http://localhost:8000"
+SOURCE = "shop.journey.yaml"
+VARIABLES = {"APP_PASSWORD": PASSWORD}
+MARKER = "zebra4711"
+REQUEST_S = 0.002
+UNSYNCED_S = 1.5
+WITHIN = "6s"
+"""Longer than the store is ever down."""
+ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "chaos.audit.", "canaries.services.", "reports.rundir.clock")
+
+
+class Clock:
+    """Stands in for the module ``time``. No two readings are the same."""
+
+    def __init__(self):
+        self._now_s = 1e6
+
+    def time(self):
+        self._now_s += 1e-6
+        return self._now_s
+
+    monotonic = time
+
+    def clock_gettime_ns(self, _):
+        return round(self.time() * 1e9)
+
+    def sleep(self, seconds):
+        self._now_s += max(0.0, seconds)
+
+
+class MemoryStore:
+    def __init__(self, traits, clock, seed):
+        self.rows = {}
+        self.is_down = False
+        self.lost_share = 0.0
+        """Of its responses."""
+        self._traits = traits
+        self._clock = clock
+        self._random = Random(seed)
+        self._inserted_s = {}
+
+    def insert(self, note, key):
+        self._receive()
+        key = key or str(1000 + len(self.rows if self._traits.reuses_ids else self._inserted_s))
+        self.rows[key] = note
+        self._inserted_s[key] = self._clock.time()
+        return self._respond(key)
+
+    def get(self, key):
+        self._receive()
+        return self._respond(self.rows.get(key))
+
+    def all(self):
+        self._receive()
+        return self._respond(list(self.rows.items()))
+
+    def crash(self):
+        self.is_down = True
+        if self._traits.flaw == "loses":
+            synced_s = self._clock.time() - UNSYNCED_S
+            self.rows = {key: note for key, note in self.rows.items() if self._inserted_s[key] < synced_s}
+
+    def _receive(self):
+        if self.is_down:
+            raise StoreDown
+
+    def _respond(self, result):
+        if self._random.random() < self.lost_share:
+            raise ResponseLost
+        return result
+
+
+class World:
+    def __init__(self, traits, seed=0):
+        self.traits = traits
+        self.seed = seed
+        self.clock = Clock()
+        self.start_afresh()
+
+    def start_afresh(self):
+        self.store = MemoryStore(self.traits, self.clock, self.seed)
+        self.application = Application(self.traits, self.store, {}, self.clock.time)
+
+    def restart_callers(self):
+        self.clock.sleep(1)
+        if not self.traits.cache_outlasts_restart:
+            self.application.cache.clear()
+
+    def strike(self, fault, percent=30):
+        self.application.work()
+        if fault == "response-lost":
+            self.store.lost_share = percent / 100
+        else:
+            self.store.crash()
+
+    def heal(self):
+        self.store.is_down, self.store.lost_share = False, 0.0
+
+    @contextmanager
+    def connected(self):
+        """Within the block, the product sends its requests here, one after the other, and goes by this clock."""
+        with pytest.MonkeyPatch.context() as patch:
+            for name, module in list(sys.modules.items()):
+                if name.startswith(ON_THE_VIRTUAL_CLOCK) and hasattr(module, "time"):
+                    patch.setattr(module, "time", self.clock)
+            patch.setattr(final_reads, "ThreadPoolExecutor", lambda _: nullcontext(SimpleNamespace(map=map)))
+            patch.setattr(Site, "send", self._send)
+            yield patch
+
+    def _send(self, request):
+        self.clock.sleep(REQUEST_S)
+        body = (request.body or b"").decode()
+        status, fields, text = self.application.handle(request.method, request.url, request.headers, body)
+        headers = Message()
+        for name, value in fields.items():
+            headers[name] = value
+        return Answer(request.url, status, headers, text, fields.get("Location", ""))
+
+    def shows_damage(self):
+        """Whether any request could now reveal a lost or doubled write."""
+        notes = list(self.store.rows.values())
+        lost = {note: key for note, key in self.application.confirmed.items() if note not in notes}
+        if self.traits.listing in ("all", "pages", "search"):
+            return bool(lost) or len(set(notes)) < len(notes)
+        return any(self.application.cache.get(key) != note for note, key in lost.items())
+
+
+def journey_for(traits):
+    """The text of the journey that a user gets from a recording."""
+    draft = journey_of(read_recording(_Browser(World(traits)).record(), "shop.har"), MARKER, "shop.har")
+    if traits.background:  # a recording cannot show that, so the journey's proof asks the user for it
+        draft.document["read"]["within"] = WITHIN
+    return draft.text()
+
+
+class _Browser:
+    def __init__(self, world):
+        self._world = world
+        self._headers = {}
+        self._entries = []
+
+    def record(self):
+        """A HAR file of signing in, saving an order, looking at the list, and opening the order."""
+        world = self._world
+        world.store.insert("an earlier order", None)
+        if world.traits.login:
+            self._send("POST", "/login", {"user": "tester", "password": PASSWORD})
+        self._send("POST", "/orders", {"note": MARKER})
+        if world.traits.listing:
+            self._send("GET", f"/orders?q={MARKER}" if world.traits.listing == "search" else "/orders")
+        self._send("GET", f"/orders/{world.application.confirmed[MARKER]}")
+        return json.dumps({"log": {"entries": self._entries}})
+
+    def _send(self, method, path, fields=None):
+        self._world.clock.sleep(1)
+        body = {"text": ""}
+        if fields and self._world.traits.style == "api":
+            body = {"mimeType": "application/json", "text": json.dumps(fields)}
+        elif fields:
+            body = {"mimeType": "application/x-www-form-urlencoded", "text": urlencode(fields)}
+        status, headers, text = self._world.application.handle(method, HOST + path, self._headers, body["text"])
+        request = {"method": method, "url": HOST + path, "headers": _pairs(self._headers), "postData": body}
+        response = {"status": status, "headers": _pairs(headers), "content": {"text": text}}
+        self._entries.append({"request": request, "response": response})
+        if "Set-Cookie" in headers:
+            self._headers = {"cookie": headers["Set-Cookie"]}
+        elif "access_token" in text:
+            self._headers = {"authorization": f"Bearer {json.loads(text)['access_token']}"}
+
+
+def _pairs(headers):
+    return [{"name": name, "value": value} for name, value in headers.items()]

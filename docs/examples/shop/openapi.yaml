@@ -6,4 +6,4 @@ paths:
   /products:
     get: {responses: {"200": {description: "The products, from the cache"}}}
   /orders:
-    get: {responses: {"200": {description: "The orders, from the database"}}}
+    get: {responses: {"200": {description: "The latest orders, from the database"}}}

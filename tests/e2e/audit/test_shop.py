@@ -21,7 +21,8 @@ pytestmark = [
 def audit(project, *files):
     shutil.copytree(ROOT / "docs/examples/shop", project.folder, dirs_exist_ok=True)
     project.blackstart.cwd = project.folder
-    return project.blackstart.call("audit", *files, "--openapi=openapi.yaml", "--json", timeout_s=1700)
+    load = "--openapi=openapi.yaml", "--journey=orders.yaml"
+    return project.blackstart.call("audit", *files, *load, "--json", timeout_s=1700)
 
 
 def test_flawed(project):
@@ -39,3 +40,4 @@ def test_flawed(project):
 def test_repaired(project):
     code, result = audit(project, "compose.yaml", "repaired.yaml")
     assert (code, result.get("findings")) == (0, []), project.blackstart.said()
+    assert [control["noticed_by"] for control in result["controls"]] == [["orders.journey.yaml"]]

@@ -11,11 +11,11 @@ for _ in range(4):
     pool.put(None)
 
 
-def query(sql):
+def query(sql, **values):
     connection = pool.get()
     try:
         connection = connection or shop.connect()  # Flaw: no timeout.
-        return connection.run(sql)
+        return connection.run(sql, **values)
     finally:
         pool.put(connection)  # Flaw: a broken connection goes back into the pool.
 

@@ -8,13 +8,13 @@ import shop
 pool = []
 
 
-def query(sql):
+def query(sql, **values):
     try:
         connection = pool.pop()
     except IndexError:
         connection = shop.connect(timeout=2)
     try:
-        rows = connection.run(sql)
+        rows = connection.run(sql, **values)
     except Exception:
         pool.clear()  # the others are probably broken too
         raise

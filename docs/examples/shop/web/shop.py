@@ -6,6 +6,7 @@ import signal
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs, urlsplit
 
 import pg8000.native
 import redis
@@ -42,18 +43,40 @@ def serve(query, cached):
     routes = {
         "/": lambda: [routes["/products"](), query("SELECT count(*) FROM orders")],
         "/products": lambda: cached("SELECT name FROM products"),
-        "/orders": lambda: query("SELECT * FROM orders"),
+        "/orders": lambda: query("SELECT * FROM orders ORDER BY id DESC LIMIT 20"),
         "/health": lambda: "ok",
     }
+
+    def get(url):
+        if note := parse_qs(url.query).get("note"):
+            return 200, query("SELECT * FROM orders WHERE note = :note", note=note[0])
+        if url.path in routes:
+            return 200, routes[url.path]()
+        number = url.path.removeprefix("/orders/")
+        if number.isdecimal() and (rows := query("SELECT * FROM orders WHERE id = :id", id=int(number))):
+            return 200, rows[0]
+        return 404, "not found"
+
+    def place(order):
+        insert = "INSERT INTO orders (product, note) VALUES (:product, :note) RETURNING id"
+        rows = query(insert, product=order["product"], note=order["note"])
+        return 201, {"id": rows[0][0]}
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
             if self.path == "/metrics":
                 self.answer(200, "".join(f"{name} {value}\n" for name, value in metrics.items()))
-                return
+            else:
+                self.handle_with(lambda: get(urlsplit(self.path)))
+
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            self.handle_with(lambda: place(json.loads(body)))
+
+        def handle_with(self, route):
             count("shop_requests_in_progress")
             try:
-                status, body = (200, routes[self.path]()) if self.path in routes else (404, "not found")
+                status, body = route()
             except Exception as error:
                 status, body = 500, type(error).__name__
                 count("shop_errors_total")

@@ -15,7 +15,7 @@ from chaos.journeys.recording import read_recording
 from loadgen.journey import final_reads
 from loadgen.journey.answers import Answer
 from loadgen.journey.site import Site
-from tests.helpers.applications.application import PASSWORD, Application, ResponseLost, StoreDown
+from tests.helpers.applications.application import JOB_S, PASSWORD, Application, ResponseLost, StoreDown
 
 HOST = "http://localhost:8000"
 SOURCE = "shop.journey.yaml"
@@ -137,6 +137,8 @@ class World:
 
     def shows_damage(self):
         """Whether any request could now reveal a lost or doubled write."""
+        self.clock.sleep(JOB_S)  # a write that still waits for the background is not lost
+        self.application.work()
         notes = list(self.store.rows.values())
         lost = {note: key for note, key in self.application.confirmed.items() if note not in notes}
         if self.traits.listing in ("all", "pages", "search"):

@@ -17,7 +17,7 @@ from blackstart.plugins import shipped
 
 if TYPE_CHECKING:
     from blackstart._shared.documents.check import DocumentKind
-    from chaos.monitoring.canary_run import MonitorTarget
+    from canaries.monitor.canary_run import MonitorTarget
     from chaos.systems.environment import AdHocTarget, Environment, Undone
 
 REINSTALL = "Install Blackstart again."

@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass
-from functools import cache
 from pathlib import Path
 from typing import Any
 
+from blackstart._shared.boot_id import host_boot_id
 from blackstart._shared.locks import locked
 from blackstart.errors import PlatformError
 from chaos.machines.state_dir import write_private
@@ -45,17 +44,6 @@ class JournalEntry:
     def expired(self, now_boot_s: float) -> bool:
         """Whether the lease is over. A reboot of the host ends every lease, as it resets the boot clock."""
         return self.boot_id != host_boot_id() or now_boot_s >= self.expires_boot_s
-
-
-@cache
-def host_boot_id() -> str:
-    """An id that changes with each boot on Linux and macOS; elsewhere it is empty."""
-    with suppress(FileNotFoundError):
-        return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    with suppress(FileNotFoundError):
-        argv = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
-        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()
-    return ""
 
 
 class Journal:

@@ -15,6 +15,7 @@ from typing import Protocol
 
 import msgspec
 
+from blackstart._shared.boot_id import host_boot_id
 from blackstart.capabilities import Disk
 from blackstart.change import Change, Effect, Lease, least_confirmed
 from blackstart.errors import FaultRefused, PlatformError, TargetChanged
@@ -25,7 +26,7 @@ from chaos.faults.registry import AnyFault, faults
 from chaos.faults.simulator import Simulator, refusal_by
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_entry, holders
-from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from chaos.nemesis.journal import Journal, JournalEntry
 from chaos.nemesis.lockout import LockedOut, refuse_if_locked, why_locked
 from chaos.planning.guard import BeyondBudget
 from reports.rundir.clock import boot_s

@@ -18,7 +18,7 @@ from cluster.runtime import state
 
 if TYPE_CHECKING:
     from blackstart._shared.documents.check import DocumentKind
-    from chaos.monitoring.canary_run import MonitorTarget
+    from canaries.monitor.canary_run import MonitorTarget
     from chaos.systems.environment import AdHocTarget, Environment, Undone
 
 

@@ -13,11 +13,11 @@ from typing import Final
 import typer
 
 from blackstart.errors import InputError
+from canaries.monitor.canary_run import CanaryRun, MonitorTarget, remember, unfinished
 from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import Notifier
 from chaos.commands.terminal import console
 from chaos.commands.watching.notify import report
-from chaos.monitoring.canary_run import CanaryRun, MonitorTarget, remember, unfinished
 from reports.rundir import RunDir
 
 ONCE: Final = ("seconds", "yes", "force")

@@ -17,6 +17,10 @@ from canaries.alarms import ZONE
 from canaries.config import TABLE, Endpoint
 from canaries.cost import monthly_usd
 from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.monitor.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
+from canaries.monitor.endpoints import endpoints_watched, is_paid
+from canaries.monitor.loop import CanaryWatch, summary
+from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile
 from canaries.overview import Overview
 from canaries.policy import least_policy
@@ -35,11 +39,7 @@ from chaos.commands.watching.metrics import ListenOption, MetricsOption, listeni
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.request import WatchRequest, wanted_by
 from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
-from chaos.commands.watching.watch import CanaryWatch, summary
 from chaos.machines.claims import Use
-from chaos.monitoring.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
-from chaos.monitoring.endpoints import endpoints_watched, is_paid
-from chaos.monitoring.writers import Writers
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from reports.phrases import named
 from reports.rundir import RunDir
@@ -195,9 +195,10 @@ def watch_until(
             overview=overview,
             warnings=[*wanted.warnings, *warnings],
             limits_ms=written.file.limits_ms if written else (),
+            console=console(),
         )
         with serving(watch.meter, reporting.metrics):
-            watch.until(None if seconds is None else boot_s() + seconds, use)
+            watch.until(None if seconds is None else boot_s() + seconds, use.told if use else lambda: None)
         problems = fleet.stop()
         watch.finish()
     writers.say_what_stays()

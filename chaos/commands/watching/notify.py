@@ -12,12 +12,12 @@ from typing import Annotated, Any
 import typer
 
 from blackstart.errors import ExitCode, InputError
+from canaries.monitor.canary_run import CanaryRun
 from canaries.notify.delivery import deliver
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Secrets, load
 from canaries.notify.notifier import Notifier, Result
 from chaos.commands.terminal import console
-from chaos.monitoring.canary_run import CanaryRun
 
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")

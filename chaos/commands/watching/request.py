@@ -5,18 +5,29 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from pydantic import ValidationError
+from pydantic import ValidationError, model_validator
 
 from blackstart.errors import InputError
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.monitor.endpoints import parse_endpoints
 from canaries.plan import ALL_OPERATIONS
 from canaries.services.orders import Service
 from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import WatchedEndpoint
 from canaries.watch.file import KIND, SecondSource, load
 from canaries.watch.resolving import Resolved, resolved
-from chaos.monitoring.endpoints import EndpointCanarySpec, parse_endpoints
 from chaos.playbook.model import CanarySpec
+
+
+class EndpointCanarySpec(CanarySpec):
+    """Settings of the endpoint canary, which probes every endpoint in each interval."""
+
+    @model_validator(mode="after")
+    def window_of_some_rounds(self) -> EndpointCanarySpec:
+        """Validate that an alarm window spans at least two probe intervals. Overrides the rule for zones."""
+        if self.window < 2 * self.interval * (1 - 1e-9):
+            raise ValueError("a window holds at least two intervals, or some would be without a request")
+        return self
 
 
 class WatchRequest(NamedTuple):

@@ -12,7 +12,7 @@ from functools import partial
 from blackstart.errors import PlatformError
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
-from chaos.monitoring.canary_run import CanaryRun, MonitorTarget
+from canaries.monitor.canary_run import CanaryRun, MonitorTarget
 from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
 from cluster.gameday.releases.watchers import announce
 from cluster.gameday.watch import Watcher

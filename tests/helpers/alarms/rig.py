@@ -14,11 +14,11 @@ from canaries.alarms import Rule
 from canaries.config import Endpoint, Probing
 from canaries.dashboard import view
 from canaries.dashboard.state import PageState
+from canaries.monitor.canary_run import CanaryRun
+from canaries.monitor.loop import CanaryWatch
 from canaries.notify.episodes import Episodes, Notice
 from canaries.overview import Overview
 from canaries.series import Series
-from chaos.commands.watching.watch import CanaryWatch
-from chaos.monitoring.canary_run import CanaryRun
 from reports.rundir import Plan, Probe, read_events
 
 ONE = (Endpoint("a", "u"),)
@@ -97,8 +97,8 @@ def canary_rig(
     rig = CanaryRig(CanaryRun(watched, out), endpoints)
     zero_wall = time.time() - 86400
     with (
-        patch("chaos.commands.watching.watch.boot_s", lambda: rig.now),
-        patch("chaos.commands.watching.watch.wall_of", lambda boot: zero_wall + boot),
+        patch("canaries.monitor.loop.boot_s", lambda: rig.now),
+        patch("canaries.monitor.loop.wall_of", lambda boot: zero_wall + boot),
         closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
     ):
         try:

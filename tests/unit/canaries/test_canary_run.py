@@ -10,8 +10,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaos.monitoring.canary_run import CanaryRun
-from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from blackstart._shared.boot_id import host_boot_id
+from canaries.monitor.canary_run import CanaryRun
+from chaos.nemesis.journal import Journal, JournalEntry
 from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
 from reports.rundir import UNSEEN, read_events
 

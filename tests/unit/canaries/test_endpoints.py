@@ -12,11 +12,11 @@ import pytest
 
 from blackstart.errors import InputError
 from canaries.cost import monthly_usd
+from canaries.monitor.canary_run import CanaryRun
+from canaries.monitor.endpoints import endpoints_watched, parse_endpoints
 from chaos.cli import run
 from chaos.commands.watching import canaries as command
 from chaos.commands.watching.request import checked
-from chaos.monitoring.canary_run import CanaryRun
-from chaos.monitoring.endpoints import endpoints_watched, parse_endpoints
 from loadgen.address import on_aws, region_of
 from loadgen.aws_credentials import KeyChain
 from reports.rundir import Probe

@@ -11,8 +11,8 @@ import pytest
 
 from blackstart.errors import InputError
 from canaries.alarm_board import AlarmBoard
+from canaries.monitor.display import line, picture
 from chaos.commands.live import ScreenState
-from chaos.commands.watching.availability import line, picture
 from chaos.engine.canary import RealCanaries
 from chaos.errors import FileProblems
 from chaos.playbook import parse

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from blackstart._shared.boot_id import host_boot_id
 from blackstart.change import Lease
 from blackstart.errors import PlatformError
 from blackstart.fault import Spec
@@ -23,7 +24,7 @@ from chaos.machines.agent.processes import Process
 from chaos.machines.linux import Victim
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_all
-from chaos.nemesis.journal import Journal, JournalEntry, host_boot_id
+from chaos.nemesis.journal import Journal, JournalEntry
 from cluster.gameday.machines.cluster import ClusterMachine
 from reports.rundir.clock import boot_s
 from tests.helpers.platform.machines import paper_node

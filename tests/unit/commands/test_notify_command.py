@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
+from canaries.monitor.canary_run import CanaryRun
 from canaries.notify.file import load
 from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
 from chaos.commands.watching.notify import tell_receivers
-from chaos.monitoring.canary_run import CanaryRun
 from reports.rundir import Plan, read_events
 from tests.helpers.servers.receiver import Receiver, receiving
 
@@ -103,7 +103,7 @@ def test_an_alarm_clears_although_the_machine_was_started_again_meanwhile(
         file = written(tmp_path, {"name": "hook", "webhook": receiver.url})
         first = watch(runs, file, ("over", "fired"), ("x", "fired"), ("over", "cleared"))
         first.run.path.rename(runs / "20200101T000000Z-canaries-c1")
-        monkeypatch.setattr("chaos.monitoring.canary_run.host_boot_id", lambda: "another")
+        monkeypatch.setattr("canaries.monitor.canary_run.host_boot_id", lambda: "another")
         assert watch(runs, file).firing == {"x"}
         last = watch(runs, file, ("x", "cleared"))
         assert last.run.path.name != "20200101T000000Z-canaries-c1"

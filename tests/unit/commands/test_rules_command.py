@@ -10,9 +10,9 @@ import pytest
 
 from canaries.alarms import Rule
 from canaries.config import Endpoint
+from canaries.monitor.canary_run import CanaryRun
 from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
-from chaos.monitoring.canary_run import CanaryRun
 from reports.rundir import Plan, read_events
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from canaries.monitor.canary_run import CanaryRun
 from chaos.cli import run
-from chaos.monitoring.canary_run import CanaryRun
 from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events

@@ -11,6 +11,7 @@ import yaml
 from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import Deviation, InputError
 from canaries.alarm_board import AlarmBoard
+from canaries.monitor.writers import Writers
 from canaries.services.conditions import Conditions
 from canaries.services.ledger import DIRECTORY
 from canaries.services.page import PageCanary
@@ -18,7 +19,6 @@ from canaries.services.probing import Recorder
 from canaries.services.writer import store_of
 from canaries.sources.counts import result_of
 from chaos.commands.watching.request import wanted_by
-from chaos.monitoring.writers import Writers
 from reports.rundir import Probe
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.servers.certificates import certificate

@@ -18,6 +18,8 @@ from canaries.config import Endpoint, Probing
 from canaries.dashboard import view
 from canaries.dashboard.state import PageState
 from canaries.fleet import LOG_BYTES_MAX, CanaryFleet
+from canaries.monitor.canary_run import CanaryRun
+from canaries.monitor.loop import CanaryWatch
 from canaries.notify.bodies import summary
 from canaries.notify.episodes import Episodes
 from canaries.overview import Overview
@@ -25,8 +27,6 @@ from canaries.series import Series
 from canaries.sources.counts import Requests
 from canaries.sources.store import FILE, read_breakdown, read_newest
 from canaries.watchdog import SILENT
-from chaos.commands.watching.watch import CanaryWatch
-from chaos.monitoring.canary_run import CanaryRun
 from loadgen.fleet import Credentials
 from reports.rundir import Plan, Probe, read_events
 
@@ -40,9 +40,9 @@ class Rig:
 
     def __init__(self, out: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.out, self.now, self.probes = out, time.time() // 300 * 300 - 20 * 86400, list[Probe]()
-        monkeypatch.setattr("chaos.commands.watching.watch.boot_s", lambda: self.now)
-        monkeypatch.setattr("chaos.commands.watching.watch.time", SimpleNamespace(time=lambda: self.now, strftime=str))
-        monkeypatch.setattr("chaos.commands.watching.watch.wall_of", lambda boot: boot)
+        monkeypatch.setattr("canaries.monitor.loop.boot_s", lambda: self.now)
+        monkeypatch.setattr("canaries.monitor.loop.time", SimpleNamespace(time=lambda: self.now, strftime=str))
+        monkeypatch.setattr("canaries.monitor.loop.wall_of", lambda boot: boot)
         self.start()
 
     def start(self) -> None:
@@ -126,7 +126,7 @@ def test_a_reboot_keeps_the_budget_the_alarms_and_the_tables(rig: Rig, monkeypat
     (rig.files / "endpoints.json").write_text("made")
     rig.close()
     rig.run.run.path.rename(rig.out / "20200101T000000Z-canaries-c1")
-    monkeypatch.setattr("chaos.monitoring.canary_run.host_boot_id", lambda: "another")
+    monkeypatch.setattr("canaries.monitor.canary_run.host_boot_id", lambda: "another")
     rig.start()
     rig.play(503)
     assert (rig.run.fresh, rig.run.first) == (True, False)
@@ -151,10 +151,10 @@ def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: p
     """The limits are smaller than the real ones, so that they are reached in a day."""
     for name in ("canaries.series.BLOCKS_KEPT", "canaries.sources.store.BLOCKS_KEPT"):
         monkeypatch.setattr(name, 50)
-    monkeypatch.setattr("chaos.monitoring.canary_run.EVENTS_BYTES", 2000)
+    monkeypatch.setattr("canaries.monitor.canary_run.EVENTS_BYTES", 2000)
     rig.watch.changes = type(rig.watch.changes)(maxlen=10)
     rig.watch.console = SimpleNamespace(print=lambda *_, **__: None)
-    monkeypatch.setattr("chaos.commands.watching.watch.redraws", lambda console: False)
+    monkeypatch.setattr("canaries.monitor.loop.redraws", lambda console: False)
 
     def used_after(windows: int) -> tuple[int, int]:
         rig.play(*[503, 503, 200, 200] * (windows // 4))
@@ -170,7 +170,7 @@ def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: p
 
 
 def test_a_full_event_log_keeps_what_still_holds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaos.monitoring.canary_run.EVENTS_BYTES", 3000)
+    monkeypatch.setattr("canaries.monitor.canary_run.EVENTS_BYTES", 3000)
     first = CanaryRun(WATCHED, tmp_path)
     first.emit("canaries", state="begin")
     first.emit("node", node="n1", state="down")

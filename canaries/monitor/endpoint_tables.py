@@ -18,8 +18,8 @@ import msgspec
 from blackstart.errors import BlackstartError, InputError
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
+from canaries.monitor.canary_run import CanaryRun
 from canaries.plan import Key, Round
-from chaos.monitoring.canary_run import CanaryRun
 from loadgen.aws_credentials import KeyChain, NoCredentials
 from loadgen.profiles import OpName, profile_named
 from loadgen.schema import table_body

@@ -17,13 +17,13 @@ from typing import Any, Protocol
 
 import msgspec
 
+from blackstart._shared.boot_id import host_boot_id
 from blackstart._shared.locks import locked
 from blackstart.errors import InputError
 from canaries.alarms import ZONE
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from canaries.series import copy_database
-from chaos.nemesis.journal import host_boot_id
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s

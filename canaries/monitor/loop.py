@@ -6,12 +6,12 @@ import json
 import signal
 import time
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from rich.console import Group, RenderableType
+from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
@@ -22,16 +22,8 @@ from canaries.availability import Window
 from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.metrics.meter import AlarmSeen, Meter
-from canaries.overview import Overview
-from canaries.rules.budget import ErrorBudget, budgets, most_spent
-from canaries.rules.feasibility import ProbeSchedule, never_firing
-from canaries.series import Series
-from canaries.services.conditions import ConditionRule
-from canaries.trouble import Trouble, denial_of, reads_only_mark
-from canaries.watchdog import Watchdog
-from chaos.commands.progress import redraws
-from chaos.commands.terminal import console
-from chaos.commands.watching.availability import (
+from canaries.monitor.canary_run import CanaryRun, Companion, wall_of
+from canaries.monitor.display import (
     LONG_S,
     ROWS_MAX,
     budget_line,
@@ -43,8 +35,13 @@ from chaos.commands.watching.availability import (
     shown,
     source_line,
 )
-from chaos.machines.claims import Use
-from chaos.monitoring.canary_run import CanaryRun, Companion, wall_of
+from canaries.overview import Overview
+from canaries.rules.budget import ErrorBudget, budgets, most_spent
+from canaries.rules.feasibility import ProbeSchedule, never_firing
+from canaries.series import Series
+from canaries.services.conditions import ConditionRule
+from canaries.trouble import Trouble, denial_of, reads_only_mark
+from canaries.watchdog import Watchdog
 from reports.phrases import latency, percent
 from reports.rundir.clock import boot_s
 
@@ -71,6 +68,7 @@ class CanaryWatch:
         overview: Overview | None = None,
         warnings: Sequence[str] = (),
         limits_ms: Sequence[float] = (),
+        console: Console | None = None,
     ) -> None:
         self.fleet = fleet
         self.companion = companion
@@ -112,7 +110,7 @@ class CanaryWatch:
         now_s, wall_s = boot_s(), time.time()
         recent = series.since(wall_s - self.board.look_back_s, window_s)
         self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
-        self.console = console()
+        self.console = console or Console(stderr=True)
         self._clear_unresumed(dead)
         self.warnings = self._begin(dead, warnings)
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
@@ -145,7 +143,7 @@ class CanaryWatch:
             self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
         return warnings
 
-    def until(self, end_s: float | None, use: Use | None) -> None:
+    def until(self, end_s: float | None, why_gone: Callable[[], str | None] = lambda: None) -> None:
         """Monitor until ``end_s`` on the boot clock, or Ctrl-C. Raises ``CanaryFailed`` if a canary exits or the
         cluster is removed: canaries on this machine would outlive it and report an outage."""
         # A script's background jobs start with SIGINT ignored.
@@ -156,13 +154,13 @@ class CanaryWatch:
             self._say(f"the first window ends in {format_duration(self.board.windows.length_s)}")
         self._account()
         draw_at = 0.0
-        live = Live(console=self.console, transient=True, auto_refresh=False) if redraws(self.console) else None
+        live = Live(console=self.console, transient=True, auto_refresh=False) if self.console.is_interactive else None
         try:
             if live is not None:
                 live.start()
             while end_s is None or boot_s() < end_s:
                 time.sleep(LOOK_S)
-                if use is not None and (gone := use.told()):
+                if gone := why_gone():
                     raise CanaryFailed(gone)
                 self.look()
                 if live is not None and boot_s() >= draw_at:
@@ -173,7 +171,7 @@ class CanaryWatch:
         except KeyboardInterrupt:
             pass
         except Exception as error:
-            if use is None or not use.told():
+            if not why_gone():
                 with suppress(OSError):  # a full disk must not hide the first error
                     self._announce(self.watchdog.ended(boot_s(), f"the canaries have stopped: {error}"))
             raise
@@ -289,7 +287,7 @@ class CanaryWatch:
 
     def _say(self, text: str) -> None:
         """Print a log line, unless the live display is in use."""
-        if not redraws(self.console):
+        if not self.console.is_interactive:
             self.console.print(f"{clock()} {text}", highlight=False, markup=False, soft_wrap=True)
 
     def _picture(self) -> RenderableType:

@@ -9,15 +9,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from pydantic import model_validator
-
 from blackstart.errors import InputError
 from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
+from canaries.monitor.canary_run import MonitorTarget
+from canaries.monitor.endpoint_tables import FOR_A_PAGE, EndpointTables
 from canaries.plan import STEPS
 from canaries.watch.argument import split_name
-from chaos.monitoring.canary_run import MonitorTarget
-from chaos.monitoring.endpoint_tables import FOR_A_PAGE, EndpointTables
-from chaos.playbook.model import CanarySpec
 from loadgen.address import Address, on_aws, proxy_for, region_of
 from loadgen.aws_credentials import KeyChain
 from loadgen.fleet import Credentials, on_this_host
@@ -27,17 +24,6 @@ from reports.rundir import Plan
 
 EACH: Final = "endpoint"
 NAMED_MAX: Final = 5
-
-
-class EndpointCanarySpec(CanarySpec):
-    """Settings of the endpoint canary, which probes every endpoint in each interval."""
-
-    @model_validator(mode="after")
-    def window_of_some_rounds(self) -> EndpointCanarySpec:
-        """Validate that an alarm window spans at least two probe intervals. Overrides the rule for zones."""
-        if self.window < 2 * self.interval * (1 - 1e-9):
-            raise ValueError("a window holds at least two intervals, or some would be without a request")
-        return self
 
 
 def parse_endpoints(texts: Sequence[str]) -> tuple[Endpoint, ...]:

@@ -166,7 +166,7 @@ def keep_newest(db: sqlite3.Connection, table: str, windows: int) -> None:
     db.executemany(f"DELETE FROM {table} WHERE end <= ?", newest_to_go.fetchall())
 
 
-def select(path: Path, query: str, *values: float) -> list[Any]:
+def select(path: Path, query: str, *values: float | str) -> list[Any]:
     """Run a read-only query on a possibly live SQLite database; return no rows if it is missing or damaged."""
     try:
         with closing(_open_to_read(path)) as db:

@@ -10,6 +10,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Mapping, Sequence
@@ -17,13 +18,23 @@ from contextlib import suppress
 from typing import IO, Final, NamedTuple
 
 from blackstart._shared.web.client import ExchangeFailed, HungUp, Response, exchange
-from canaries.notify.bodies import as_alerts, as_annotation, as_environment, as_json, as_slack, encoded
+from canaries.notify.bodies import as_alerts, as_annotation, as_environment, as_json, as_slack, digest, encoded
 from canaries.notify.episodes import Notice
 from canaries.notify.file import Receiver
 
 SAID_MAX: Final = 65536
-TRY_AGAIN: Final = (408, 425, 429)
-"""4xx statuses that are worth retrying."""
+BAD_CONTENT: Final = (400, 413, 422)
+"""Statuses that blame the message. Others, such as 401 or 404, pass when somebody repairs the receiver."""
+UNKNOWN_URL: Final = 3
+APPRISE: Final = f"""
+import apprise, json, sys
+url, message = json.load(sys.stdin)
+service = apprise.Apprise()
+if not service.add(url):
+    sys.exit({UNKNOWN_URL})
+sys.exit(not service.notify(**message, body_format="text"))
+"""
+"""Runs in its own process, which can be ended at the time limit, and keeps Apprise out of the monitor's memory."""
 
 
 class DeliveryResult(NamedTuple):
@@ -32,27 +43,45 @@ class DeliveryResult(NamedTuple):
     ok: bool
     why: str
     refused: bool = False
-    """Another try would bring the same."""
+    """The receiver rejected the message's content."""
     said: str = ""
 
 
 def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
-    """Send notifications to a receiver in one message; only Alertmanager takes several at once. Never raises."""
+    """Send notifications to a receiver in one message; only Alertmanager and people take several. Never raises."""
     try:
         now_s = time.time()
         if receiver.alertmanager is not None:
             url = receiver.alertmanager.rstrip("/") + "/api/v2/alerts"
             return request(url, encoded(as_alerts(notices, now_s)), receiver.headers, receiver.timeout)
+        if receiver.apprise is not None:
+            return _through_apprise(receiver.apprise, notices, receiver.timeout)
+        if receiver.webhook is not None and receiver.format == "slack":
+            return request(receiver.webhook, encoded(as_slack(notices)), receiver.headers, receiver.timeout)
         (notice,) = notices
         if receiver.grafana is not None:
             url = receiver.grafana.rstrip("/") + "/api/annotations"
             return request(url, encoded(as_annotation(notice)), receiver.headers, receiver.timeout)
         if receiver.webhook is None:
             return run(receiver.command, encoded(as_json(notice, now_s)), as_environment(notice), receiver.timeout)
-        body = as_slack(notice) if receiver.format == "slack" else as_json(notice, now_s)
-        return request(receiver.webhook, encoded(body), receiver.headers, receiver.timeout)
+        return request(receiver.webhook, encoded(as_json(notice, now_s)), receiver.headers, receiver.timeout)
     except Exception as error:  # its text may have the address in it
         return DeliveryResult(False, f"could not be notified: {type(error).__name__}")
+
+
+def _through_apprise(url: str, notices: Sequence[Notice], limit_s: float) -> DeliveryResult:
+    """Send one message through Apprise. Its output is left out, since it may quote any part of the URL."""
+    lines = digest(notices)
+    is_trouble = any(notice.state in ("fired", "firing") for notice in notices)
+    kind = "failure" if is_trouble else "success"
+    message = {"title": " ".join(lines[0].split()), "body": "\n".join(lines), "notify_type": kind}
+    result = run([sys.executable, "-P", "-c", APPRISE], encoded([url, message]), {}, limit_s)
+    reasons = {
+        "ended with code 0": "accepted the message",
+        "ended with code 1": "cannot be reached, or did not accept the message",
+        f"ended with code {UNKNOWN_URL}": "has a URL that Apprise does not understand",
+    }
+    return DeliveryResult(result.ok, reasons.get(result.why, result.why))
 
 
 def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, method: str = "POST") -> DeliveryResult:
@@ -74,7 +103,7 @@ def _answered(response: Response) -> DeliveryResult:
             if len(said) >= SAID_MAX or response.is_event_stream:
                 break
     status = response.status
-    refused = 300 <= status < 500 and status not in TRY_AGAIN
+    refused = status in BAD_CONTENT
     return DeliveryResult(200 <= status < 300, f"answered {status}", refused, response.decode(said[:SAID_MAX]))
 
 
@@ -99,7 +128,7 @@ def _failure(error: OSError, limit_s: float) -> str:
 
 def run(command: Sequence[str], body: bytes, told: Mapping[str, str], limit_s: float) -> DeliveryResult:
     """Run a notification command with ``body`` as standard input: a file, since an unread pipe would block."""
-    with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as said:
+    with _scratch_file() as given, _scratch_file() as said:
         given.write(body + b"\n")
         given.seek(0)
         try:
@@ -115,6 +144,13 @@ def run(command: Sequence[str], body: bytes, told: Mapping[str, str], limit_s: f
             process.wait()
             return DeliveryResult(False, f"did not end within {limit_s:g} s", said=_text(said))
         return DeliveryResult(code == 0, f"ended with code {code}", said=_text(said))
+
+
+def _scratch_file() -> IO[bytes]:
+    """A file without a name. On Linux it is in memory, so that a full disk stops no page."""
+    if hasattr(os, "memfd_create"):
+        return open(os.memfd_create("notification"), "w+b")
+    return tempfile.TemporaryFile()
 
 
 def _text(file: IO[bytes]) -> str:

@@ -7,14 +7,15 @@ can tell practice from an outage.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, MutableMapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal, NamedTuple
+from urllib.parse import quote, urljoin
 
 FAULTS_MAX: Final = 100
 """Healed faults that are remembered; only those of the last windows matter."""
-State = Literal["fired", "cleared", "heartbeat", "test", "began", "ended"]
-"""The last two are of faults and game days."""
+State = Literal["fired", "cleared", "firing", "heartbeat", "test", "began", "ended"]
+"""``firing`` is a reminder. The last two are of faults and game days."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,11 +36,26 @@ class Notice:
     """Both from the alarm's rule, where a user wrote one."""
     why: str = ""
     """Where the reason is not availability."""
+    severity: str = "critical"
+    topic: str = ""
+    endpoint: str = ""
+    title: str = ""
+    link: str = ""
 
     @property
     def id(self) -> str:
         """Unique ID of one firing, shared by its fired, repeated and cleared notifications."""
         return f"{self.watched.replace(' ', '-')}/{self.alarm}/{round(self.since_s * 1000)}"
+
+    @property
+    def key(self) -> str:
+        """Unique ID of one change of an alarm."""
+        return f"{self.id} {self.state}"
+
+    @property
+    def is_endpoint_outage(self) -> bool:
+        """Whether the alarm is about the availability of one endpoint."""
+        return bool(self.endpoint) and self.topic == "availability"
 
 
 class _Healed(NamedTuple):
@@ -51,10 +67,11 @@ class Episodes:
     """Turns a run's events, in order, into notifications of fired and cleared alarms. ``look_back_s`` is how long
     before an alarm its cause may lie. ``game_day`` names the playbook, if any, and marks all alarms as practice."""
 
-    def __init__(self, watched: str, look_back_s: float, game_day: str = "") -> None:
+    def __init__(self, watched: str, look_back_s: float, game_day: str = "", link: str = "") -> None:
+        self._link = link
         self._game_day = game_day
         self.watched = watched
-        self.on: dict[str, Notice] = {}
+        self.on: MutableMapping[str, Notice] = {}
         """Alarms that fire, by name, as was said when they began to."""
         self._look_back_s = look_back_s
         self._in: dict[str, None] = {}
@@ -72,6 +89,9 @@ class Episodes:
         if event["state"] == "cleared":
             begun = self.on.pop(name, None)
             return begun and replace(begun, state="cleared", cleared_s=event["wall"], availability=share, why=why)
+        if name in self.on or event.get("held"):
+            return None
+        endpoint = event.get("endpoint") or ""
         self.on[name] = Notice(
             alarm=name,
             state="fired",
@@ -81,12 +101,23 @@ class Episodes:
             availability=share,
             why=why,
             threshold=event.get("threshold"),
-            game_day=self._game_day
+            game_day=event.get("game_day")
+            or self._game_day
             or ", ".join(self._causes(event["boot"], event.get("cause_s") or self._look_back_s)),
             labels=event.get("labels") or {},
             annotations=event.get("annotations") or {},
+            severity=event.get("severity") or "critical",
+            topic=event.get("topic") or "",
+            endpoint=endpoint,
+            title=event.get("title") or "",
+            link=self._link_to(endpoint),
         )
         return self.on[name]
+
+    def _link_to(self, endpoint: str) -> str:
+        if "{endpoint}" in self._link and not endpoint:
+            return urljoin(self._link, "/")
+        return self._link.replace("{endpoint}", quote(endpoint, safe=""))
 
     def _fault(self, name: str, state: str, boot_s: float) -> None:
         if state != "healed":

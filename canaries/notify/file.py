@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal
 from urllib.parse import quote, urlsplit
@@ -41,6 +42,14 @@ def _url(text: str) -> str:
     return text
 
 
+def _apprise_url(text: str) -> str:
+    if "://" not in text:
+        raise ValueError("is not a URL of Apprise: write SERVICE://...")
+    if find_spec("apprise") is None:
+        raise ValueError("needs Apprise: pip install 'blackstart[apprise]'")
+    return text
+
+
 def _header(text: str) -> str:
     if not text.isprintable() or not text.isascii():
         raise ValueError("a header is one line of ASCII")
@@ -53,6 +62,7 @@ def _text(pattern: str) -> WithJsonSchema:
 
 
 Url = Annotated[str, AfterValidator(_url), _text("^https?://[^ ]+$")]
+AppriseUrl = Annotated[str, AfterValidator(_apprise_url), _text("^.+://.*$")]
 Header = Annotated[str, AfterValidator(_header), _text("^[ -~]*$")]
 Argument = Annotated[str, _text("^[^\\x00]*$")]
 Seconds = Annotated[float, BeforeValidator(parse_duration), WithJsonSchema(as_schema(DURATION_PATTERN, DURATION_TEXT))]
@@ -63,12 +73,13 @@ class _Model(BaseModel):
 
 
 class Receiver(_Model):
-    """A receiver of alarms (webhook, command or Alertmanager), or of fault annotations (Grafana)."""
+    """A receiver of alarms (webhook, command, Apprise or Alertmanager), or of fault annotations (Grafana)."""
 
     name: str = Field(pattern=r"^[A-Za-z0-9][\w.-]{0,63}$", description="name shown in the terminal and event log")
     webhook: Url | None = Field(default=None, description="a URL that takes a POST for each alarm and for its end")
     format: Literal["json", "slack"] = Field(default="json", description="the webhook's payload format")
     command: list[Argument] = Field(default=[], description="a program and its arguments; no shell reads them")
+    apprise: AppriseUrl | None = Field(default=None, description="the Apprise URL of a mail or push service")
     alertmanager: Url | None = Field(default=None, description="the URL of an Alertmanager, without /api/v2")
     grafana: Url | None = Field(
         default=None, description="the URL of a Grafana; faults and game days become annotations"
@@ -82,6 +93,20 @@ class Receiver(_Model):
         description="interval between heartbeats while the canaries run; 0: never. "
         "Default: 1m for an Alertmanager, otherwise 0",
     )
+    match: dict[str, str] = Field(
+        default={}, description="only alarms with all these labels, or this severity; an empty value: without the label"
+    )
+    gather: Seconds = Field(
+        default=12.0, ge=0, le=600, description="Slack and Apprise: how long changes are gathered into one message"
+    )
+    remind: Seconds | None = Field(
+        default=None, ge=1, le=604800, description="Slack and Apprise: interval between reminders of firing alarms"
+    )
+
+    @property
+    def is_read_by_people(self) -> bool:
+        """Whether the receiver gets one message for an outage, instead of one for each alarm."""
+        return self.format == "slack" or self.apprise is not None
 
     @property
     def heartbeat_s(self) -> float:
@@ -93,8 +118,8 @@ class Receiver(_Model):
     @model_validator(mode="after")
     def is_one_thing(self) -> Receiver:
         """Validate that the receiver has exactly one delivery method, and only the options that apply to it."""
-        if sum(map(bool, (self.webhook, self.command, self.alertmanager, self.grafana))) != 1:
-            raise ValueError("a receiver has one of 'webhook', 'command', 'alertmanager' and 'grafana'")
+        if sum(map(bool, (self.webhook, self.command, self.apprise, self.alertmanager, self.grafana))) != 1:
+            raise ValueError("a receiver has one of 'webhook', 'command', 'apprise', 'alertmanager' and 'grafana'")
         if 0 < self.heartbeat_s < 1:
             raise ValueError("a 'heartbeat' is at least 1s, or 0 for none")
         if self.heartbeat and self.grafana:
@@ -103,6 +128,12 @@ class Receiver(_Model):
             raise ValueError("only a webhook has a 'format'")
         if self.headers and self.command:
             raise ValueError("a command has no 'headers'")
+        if self.headers and self.apprise:
+            raise ValueError("Apprise takes no 'headers'")
+        if self.match and self.grafana:
+            raise ValueError("Grafana gets no alarms, so it takes no 'match'")
+        if self.model_fields_set & {"gather", "remind"} and not self.is_read_by_people:
+            raise ValueError("'gather' and 'remind' are for 'format: slack' and 'apprise'")
         if any(not name.isascii() or not name.replace("-", "").isalnum() for name in self.headers):
             raise ValueError("the name of a header has letters, digits and -")
         return self
@@ -112,6 +143,7 @@ class NotifyFile(_Model):
     """A notify file: the receivers of alarm notifications."""
 
     version: Literal[1] = Field(description="of this format")
+    link: Url | None = Field(default=None, description="a link in each notification; {endpoint} is the endpoint's name")
     receivers: list[Receiver] = Field(min_length=1, max_length=RECEIVERS_MAX)
 
     @model_validator(mode="after")
@@ -154,7 +186,7 @@ class Secrets:
                 urlsplit(url) for url in (receiver.webhook, receiver.alertmanager, receiver.grafana) if url is not None
             ]
             typed = [text for part in parts for text in (part.path, part.query)]
-            for text in (*typed, *receiver.headers.values(), *receiver.command[1:]):
+            for text in (*typed, receiver.apprise or "", *receiver.headers.values(), *receiver.command[1:]):
                 hidden.setdefault(text, "***")
         spelled = {form: shown for text, shown in hidden.items() for form in (text, quote(text), quote(text, safe=""))}
         self._hidden = sorted(((t, s) for t, s in spelled.items() if len(t) >= SECRET_MIN), key=lambda it: -len(it[0]))

@@ -1,20 +1,24 @@
 """Sends notifications in the background, one thread per receiver, so that a hanging one blocks no other.
 
-Results are logged as ``notify`` events, from which restarted canaries know which notifications were delivered.
+A change is stored before it is sent, and leaves the store after the receiver has accepted it. So a crash repeats at
+most the last message to each receiver.
 """
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from itertools import dropwhile
 from typing import Any, Final, Literal, Protocol
 
+from canaries.notify.bodies import labels
 from canaries.notify.delivery import DeliveryResult, deliver
 from canaries.notify.episodes import Episodes, Notice
 from canaries.notify.file import NotifyFile, Receiver
 from canaries.notify.marks import GameDayMarks
-from canaries.notify.outbox import NEVER, NoticeQueue, Outbox, RepeatedAlarms
+from canaries.notify.outbox import NEVER, Digests, NoticeQueue, RepeatedAlarms
+from canaries.notify.store import Store
 
 WATCHING: Final = "blackstart-canaries-watch"
 """The heartbeat's name among alarms."""
@@ -34,36 +38,52 @@ class DeliveryReport(Protocol):
 class Sender:
     """Delivers one receiver's queued notifications from a background thread."""
 
-    def __init__(self, receiver: Receiver, outbox: Outbox, report: DeliveryReport, alive: Callable[[], bool]) -> None:
+    def __init__(
+        self, receiver: Receiver, outbox: NoticeQueue, store: Store, report: DeliveryReport, alive: Callable[[], bool]
+    ) -> None:
         self.receiver = receiver
         self._alive = alive
         self._outbox = outbox
+        self._store = store
         self._report = report
         self._failing = False
-        self._said: set[tuple[str, str]] = set()
-        """Notifications already reported as delivered or refused; Alertmanager gets repeats."""
+        self._dropped: list[Notice] = []
         self._closed = False
         self._sending = self._telling = False
         """The receiver is being spoken to; its answer is being reported."""
-        self._changed = threading.Condition()
+        self._changed = threading.Condition(store.lock)
         self._thread = threading.Thread(target=self._speak, name=f"notify {receiver.name}", daemon=True)
 
     def start(self) -> None:
         self._thread.start()
 
     def add(self, notice: Notice) -> None:
-        """Queue a notification; returns at once."""
+        """Queue a notification if it is meant for this receiver; returns at once."""
+        if notice.state == "fired" and not self._matches(notice):
+            return
         with self._changed:
-            dropped = self._outbox.add(notice, time.monotonic())
+            self._dropped += self._outbox.add(notice, time.monotonic())
             self._changed.notify_all()
-        if dropped:
-            self._report(self.receiver.name, "given-up", dropped, "too many alarms are waiting")
+
+    def add_delivered(self, notice: Notice) -> None:
+        """Record a firing that the receiver got from earlier canaries, so that it gets the clearing."""
+        self._outbox.firing[notice.alarm] = notice
+
+    def _matches(self, notice: Notice) -> bool:
+        present = {"severity": notice.severity, **labels(notice)}
+        return all(present.get(name, "") == value for name, value in self.receiver.match.items())
+
+    def hurry(self) -> None:
+        """Send the changes that are being gathered now."""
+        with self._changed:
+            self._outbox.hurry()
+            self._changed.notify_all()
 
     def close(self, deadline_s: float) -> None:
         """Keep delivering until the deadline (monotonic), then stop and report the undelivered notifications."""
         with self._changed:
             # A success that nobody wrote down would be repeated by the next canaries.
-            while self._telling or ((self._outbox.left() or self._sending) and not self._failing):
+            while self._telling or ((self._sending or self._outbox.left()) and not self._failing):
                 if not self._changed.wait(max(0.0, deadline_s - time.monotonic())):
                     break
             self._closed = True
@@ -81,6 +101,10 @@ class Sender:
                     due = self._outbox.due_s()
                     self._changed.wait(None if due == NEVER else max(0.01, due - time.monotonic()))
                 self._sending = True
+                dropped, self._dropped = self._dropped, []
+            if dropped:
+                self._report(self.receiver.name, "given-up", dropped, "too many alarms are waiting")
+            self._store.wait_until_saved()
             answer = deliver(self.receiver, notices)
             with self._changed:
                 if self._closed:
@@ -105,27 +129,24 @@ class Sender:
     def _judge(self, notices: Sequence[Notice], answer: DeliveryResult) -> list[tuple[Result, Sequence[Notice]]]:
         """Record a delivery attempt's result in the outbox; return the outcomes to report, with their notifications."""
         now_s = time.monotonic()
-        news = [it for it in notices if it.alarm != WATCHING and (it.id, it.state) not in self._said]
+        news = [notice for notice in notices if self._outbox.is_waiting(notice)]
         recovered, first = answer.ok and self._failing, not answer.ok and not self._failing
         self._failing = not answer.ok
         if answer.ok:
             self._outbox.told(notices, now_s)
-            self._said = {(it.id, it.state) for it in notices if it.state == "fired"}
             return [("told", news)] if news or recovered else []
-        if answer.refused:
-            self._outbox.refused(notices, now_s)
-            self._said = {(it.id, it.state) for it in notices}
-            return [("given-up", news)] if news or first else []
-        dropped = self._outbox.failed(now_s)
-        found: list[tuple[Result, Sequence[Notice]]] = [("failing", news)] if first else []
-        return [*found, ("given-up", dropped)] if dropped else found
+        if not answer.refused:
+            self._outbox.failed(now_s)
+        elif dropped := self._outbox.refused(notices, now_s):
+            return [("given-up", dropped)]
+        return [("failing", news)] if first else []
 
 
 class Notifier:
     """Sends a run's notifications to all receivers of a notify file. For the arguments, see :class:`Episodes`.
 
     A game day sends no heartbeats, since their end would page. Its alarms end with it, as its cluster does.
-    There are also no heartbeats if ``watching`` is false.
+    Without a ``store``, notifications wait in memory.
     """
 
     def __init__(
@@ -136,55 +157,73 @@ class Notifier:
         report: DeliveryReport,
         game_day: str = "",
         *,
-        watching: bool = True,
+        store: Store | None = None,
     ) -> None:
         self._game_day = game_day
         self._report = report
         self._reporting = threading.Lock()
         self._closed = False
-        self._episodes = Episodes(watched, look_back_s, game_day)
+        self._store = store or Store()
+        self._muted: set[str] = set()
+        self._episodes = Episodes(watched, look_back_s, game_day, file.link or "")
+        self._episodes.on = self._store.notices("episodes")
         self._marks = GameDayMarks(watched, game_day)
-        beat = Notice(WATCHING, "heartbeat", watched, time.time()) if watching and not game_day else None
-        self._senders = [Sender(it, outbox_of(it, beat), self._say, self._is_alive) for it in file.receivers]
+        self._senders = [
+            Sender(receiver, self._outbox_of(receiver), self._store, self._say, self._is_alive)
+            for receiver in file.receivers
+        ]
         self._of_alarms = [it for it in self._senders if it.receiver.grafana is None]
         self._of_faults = [it for it in self._senders if it.receiver.grafana is not None]
         self._alive_s = time.monotonic()
 
-    def resume(self, events: Iterable[Mapping[str, Any]]) -> None:
-        """Replay the events of earlier canaries and queue undelivered notifications. Call it before :meth:`start`."""
-        cleared: list[Notice] = []
-        heard: dict[str, set[tuple[str, str]]] = {}
+    @property
+    def firing(self) -> set[str]:
+        """The names of the alarms with an open episode."""
+        with self._store.lock:
+            return set(self._episodes.on)
+
+    def resume(self, events: Sequence[Mapping[str, Any]]) -> None:
+        """Add to the store what only the event log of earlier canaries has. Call it before :meth:`start`."""
+        # The log is replayed beside the stored episodes, since it may lack any event.
+        stored, self._episodes.on = self._episodes.on, {}
+        changes = []
         for event in events:
             self._marks.hear(event)
-            if event["event"] == "notify":
-                if event["result"] == "told":
-                    heard.setdefault(event["receiver"], set()).update(
-                        (it["id"], it["state"]) for it in event["notices"]
-                    )
-            elif (notice := self._episodes.hear(event)) is not None and notice.state == "cleared":
-                cleared.append(notice)
+            if notice := self._episodes.hear(event):
+                changes.append(notice)
+        logged, self._episodes.on = self._episodes.on, stored
+        if not self._store.restored:
+            for sender in self._of_alarms:
+                _take_over(sender, changes, events)
+        for notice in changes:
+            episode = stored.get(notice.alarm)
+            if notice.state == "cleared" and episode and episode.id == notice.id:
+                cleared = {"name": notice.alarm, "state": "cleared", "wall": notice.cleared_s, "why": notice.why}
+                self.hear({"event": "alarm", **cleared})
+        for name, notice in logged.items():
+            stored.setdefault(name, notice)
         for sender in self._of_alarms:
-            knows = heard.get(sender.receiver.name, set())
-            for notice in cleared:
-                if (notice.id, "fired") in knows and (notice.id, "cleared") not in knows:
-                    sender.add(notice)
-            for notice in self._episodes.on.values():
-                if (notice.id, "fired") not in knows or sender.receiver.alertmanager is not None:
-                    sender.add(notice)
+            for notice in stored.values():
+                sender.add(notice)
 
     def start(self) -> None:
-        """Start the sender threads."""
+        """Start the threads that store and send."""
+        self._store.start()
         for sender in self._senders:
             sender.start()
 
     def hear(self, event: Mapping[str, Any]) -> None:
         """Queue the notifications and annotations that a run event causes, without blocking."""
-        if (notice := self._episodes.hear(event)) is not None:
-            for sender in self._of_alarms:
-                sender.add(notice)
-        if (mark := self._marks.hear(event)) is not None:
-            for sender in self._of_faults:
-                sender.add(mark)
+        with self._store.lock:
+            if event["event"] == "muted":
+                self._muted.clear()
+                self._muted.update(event["alarms"])
+            if (notice := self._episodes.hear(event)) is not None:
+                for sender in self._of_alarms:
+                    sender.add(notice)
+            if (mark := self._marks.hear(event)) is not None:
+                for sender in self._of_faults:
+                    sender.add(mark)
 
     def alive(self) -> None:
         """Record that alarms are being evaluated, so that heartbeats continue; call it at least every few seconds."""
@@ -197,9 +236,12 @@ class Notifier:
         """Stop the senders after a few more seconds of delivery, and report undelivered notifications; idempotent."""
         for name in list(self._episodes.on) if self._game_day else ():
             self.hear({"event": "alarm", "name": name, "state": "cleared", "wall": time.time()})
+        for sender in self._senders:
+            sender.hurry()
         deadline_s = time.monotonic() + CLOSE_S
         for sender in [] if self._closed else self._senders:
             sender.close(deadline_s)
+        self._store.close()
         with self._reporting:
             self._closed = True
 
@@ -212,8 +254,35 @@ class Notifier:
             except OSError:
                 pass  # a full disk must not silence the alarms that follow
 
+    def _outbox_of(self, receiver: Receiver) -> NoticeQueue:
+        heartbeat, every_s = None, NEVER
+        if receiver.heartbeat_s and not self._game_day:
+            heartbeat = Notice(WATCHING, "heartbeat", self._episodes.watched, time.time())
+            every_s = receiver.heartbeat_s
+        common = (self._store, receiver.name, heartbeat, every_s)
+        if receiver.alertmanager is not None:
+            return RepeatedAlarms(*common)
+        if not receiver.is_read_by_people:
+            return NoticeQueue(*common)
+        remind_s = receiver.remind or NEVER
+        epoch_s = time.time() - time.monotonic()
+        return Digests(*common, gather_s=receiver.gather, remind_s=remind_s, muted=self._muted, epoch_s=epoch_s)
 
-def outbox_of(receiver: Receiver, heartbeat: Notice | None) -> Outbox:
-    """Create a receiver's outbox: one that repeats alarms for Alertmanager, a send-once queue for the others."""
-    kind = NoticeQueue if receiver.alertmanager is None else RepeatedAlarms
-    return kind() if heartbeat is None or not receiver.heartbeat_s else kind(heartbeat, receiver.heartbeat_s)
+
+def _take_over(sender: Sender, changes: Sequence[Notice], events: Sequence[Mapping[str, Any]]) -> None:
+    """Queue the changes that the event log shows as undelivered, for want of a store that can be read."""
+    reports = [event for event in events if event["event"] == "notify" and event["receiver"] == sender.receiver.name]
+    mentioned, delivered = set(), set()
+    for report in reports:
+        for entry in report["notices"]:
+            mentioned.add(entry["id"])
+            if report["result"] == "told":
+                delivered.add((entry["id"], entry["state"]))
+    # What is older than the first attempt at this receiver comes from before the receiver was added.
+    for notice in dropwhile(lambda notice: notice.id not in mentioned, changes):
+        if (notice.id, "cleared") in delivered:
+            continue
+        if (notice.id, notice.state) in delivered:
+            sender.add_delivered(notice)
+        else:
+            sender.add(notice)

@@ -1,22 +1,26 @@
 """Schedules each receiver's notifications. Pure: the caller supplies monotonic time in seconds.
 
 A :class:`NoticeQueue` is for receivers that hear once of each alarm and once of its end; a :class:`RepeatedAlarms` is
-for Alertmanager, which takes an alarm for resolved unless it is told again and again. Both are bounded.
+for Alertmanager, which takes an alarm for resolved unless it is told again and again; a :class:`Digests` is for
+people, who want one message for one outage.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Sequence
-from typing import Final, NamedTuple, Protocol
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import Final
 
+from canaries.alarms import REGIONAL
 from canaries.notify.episodes import Notice
+from canaries.notify.store import Store
 
 PAUSE_S: Final = 1.0
 PAUSE_MAX_S: Final = 60.0
-WAITING_MAX: Final = 100
-STALE_S: Final = 3600.0
-"""An undelivered alarm is dropped once it has been cleared for this long."""
+WAITING_MAX: Final = 100_000
+"""Beyond this, an episode is dropped if it ends before the receiver has heard of it."""
+AGGREGATE_LAG_S: Final = 900.0
+"""For this long after an endpoint has recovered, its outage still explains the aggregate alarm."""
 REPEAT_S: Final = 60.0
 STANDS_S: Final = 4 * REPEAT_S
 """How long Alertmanager keeps an alert that is not resent."""
@@ -40,151 +44,227 @@ class Pauses:
         self.until_s = self._pause_s = 0.0
 
 
-class Outbox(Protocol):
-    """One receiver's pending notifications."""
-
-    def add(self, notice: Notice, now_s: float) -> list[Notice]:
-        """Queue a notification; return any dropped to make room."""
-
-    def due_s(self) -> float:
-        """The monotonic time at which the next notification is due."""
-
-    def take(self, now_s: float) -> tuple[Notice, ...]:
-        """Return the notifications that are due to be sent in the receiver's next message."""
-
-    def told(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Record that these notifications were delivered."""
-
-    def refused(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Record that the receiver permanently rejected these notifications."""
-
-    def failed(self, now_s: float) -> list[Notice]:
-        """Record a failed delivery attempt; return the notifications that are dropped instead of retried."""
-
-    def left(self) -> list[Notice]:
-        """The notifications of fired or cleared alarms that are still undelivered."""
-
-
-class _Waiting(NamedTuple):
-    notice: Notice
-    since_s: float
-
-
 class NoticeQueue:
     """An outbox that sends each notification once, in order, and ``heartbeat`` every ``every_s`` seconds while idle."""
 
-    def __init__(self, heartbeat: Notice | None = None, every_s: float = NEVER) -> None:
-        self._waiting: deque[_Waiting] = deque()
-        self._unknown: set[str] = set()
-        """Alarms that are on and were given up: the receiver need not hear of their end."""
+    def __init__(self, store: Store, name: str, heartbeat: Notice | None = None, every_s: float = NEVER) -> None:
+        self.firing = store.notices(f"firing/{name}")
+        """The open episodes that were queued for this receiver, by alarm."""
+        self._waiting = store.notices(f"waiting/{name}")
+        self._taken: set[str] = set()
+        """IDs in the latest attempt, which may have arrived."""
+        self._passed_over: set[str] = set()
+        """Alarms with a refused notification, which let the others go first."""
+        self._accepted = 0
+        self._accepted_at_refusal: dict[str, int] = {}
         self._pauses = Pauses()
-        self._heartbeat = heartbeat
+        self._heartbeat = () if heartbeat is None else (heartbeat,)
         self._every_s = every_s
         self._beat_s = NEVER if heartbeat is None else 0.0
 
     def add(self, notice: Notice, now_s: float) -> list[Notice]:
-        if notice.id in self._unknown:
-            self._unknown.discard(notice.id)
+        """Queue a firing unless it was queued before, and a clearing if its firing was; return what is dropped."""
+        if notice.state == "fired":
+            if notice.alarm in self.firing:
+                return []
+            self.firing[notice.alarm] = notice
+            # An event log that has lost its end reopens an episode.
+            self._waiting.pop(f"{notice.id} cleared", None)
+        elif notice.state == "cleared" and self.firing.pop(notice.alarm, None) is None:
             return []
-        self._waiting.append(_Waiting(notice, now_s))
-        if len(self._waiting) <= WAITING_MAX:
-            return []
-        return self._give_up({self._waiting[0].notice.id})
+        self._waiting[notice.key] = notice
+        if len(self._waiting) > WAITING_MAX and notice.cleared_s is not None:
+            return self._drop_unheard(notice)
+        return []
 
     def due_s(self) -> float:
+        """The monotonic time at which the next notification is due."""
         return max(self._pauses.until_s, 0.0 if self._waiting else self._beat_s)
 
     def take(self, now_s: float) -> tuple[Notice, ...]:
+        """Return the notifications that are due to be sent in the receiver's next message."""
         if now_s < self.due_s():
             return ()
-        if self._waiting:
-            return (self._waiting[0].notice,)
-        assert self._heartbeat is not None
-        return (self._heartbeat,)
+        notices = self._message(now_s)
+        self._taken = {notice.id for notice in notices}
+        return notices
 
     def told(self, notices: Sequence[Notice], now_s: float) -> None:
+        """Record that these notifications were delivered."""
         self._pauses.answered()
-        self._waiting = deque(each for each in self._waiting if each.notice not in notices)
+        self._accepted += len(notices)
+        self._remove(notices)
         self._beat_s = now_s + self._every_s
 
-    def refused(self, notices: Sequence[Notice], now_s: float) -> None:
+    def failed(self, now_s: float) -> None:
+        """Record a failed delivery attempt, which is retried for as long as it takes."""
         self._pauses.failed(now_s)
-        self._give_up({notice.id for notice in notices if notice.state != "heartbeat"})
-        self._beat_s = now_s + self._every_s
 
-    def failed(self, now_s: float) -> list[Notice]:
-        self._pauses.failed(now_s)
-        over = {it.notice.id for it in self._waiting if it.notice.state == "cleared" and now_s - it.since_s > STALE_S}
-        return self._give_up(over & {it.notice.id for it in self._waiting if it.notice.state == "fired"})
+    def refused(self, notices: Sequence[Notice], now_s: float) -> list[Notice]:
+        """Record that the receiver rejected the content of a message; return the notifications that are dropped.
+
+        A broken receiver rejects everything, so a message is only to blame if another was accepted between two tries.
+        """
+        self.failed(now_s)
+        first = notices[0]
+        if self._accepted_at_refusal.setdefault(first.key, self._accepted) < self._accepted:
+            return self._remove(notices)
+        self._passed_over.add(first.alarm)
+        return []
+
+    def is_waiting(self, notice: Notice) -> bool:
+        """Whether a notification is undelivered, and no repetition or heartbeat."""
+        return notice.key in self._waiting
 
     def left(self) -> list[Notice]:
-        return [each.notice for each in self._waiting]
+        """The notifications of fired or cleared alarms that are still undelivered."""
+        return list(self._waiting.values())
 
-    def _give_up(self, ids: set[str]) -> list[Notice]:
-        """Drop and return all queued notifications with these IDs."""
-        dropped = [each.notice for each in self._waiting if each.notice.id in ids]
-        self._waiting = deque(each for each in self._waiting if each.notice.id not in ids)
-        self._unknown |= ids - {notice.id for notice in dropped if notice.state in ("cleared", "ended")}
-        return dropped
+    def hurry(self) -> None:
+        """Stop waiting for more alarms to put into a message, since the run ends."""
+
+    def _message(self, now_s: float) -> tuple[Notice, ...]:
+        if not self._waiting:
+            return self._heartbeat
+        for notice in self._waiting.values():
+            if notice.alarm not in self._passed_over:
+                return (notice,)
+        self._passed_over.clear()
+        return (next(iter(self._waiting.values())),)
+
+    def _remove(self, notices: Sequence[Notice]) -> list[Notice]:
+        for notice in notices:
+            self._accepted_at_refusal.pop(notice.key, None)
+        return [self._waiting.pop(notice.key) for notice in notices if self.is_waiting(notice)]
+
+    def _drop_unheard(self, end: Notice) -> list[Notice]:
+        """Drop and return both notifications of an episode, if the receiver has not heard of its beginning."""
+        beginning = replace(end, state="fired" if end.state == "cleared" else "began")
+        if end.id in self._taken or not self.is_waiting(beginning):
+            return []
+        return self._remove([beginning, end])
 
 
-class RepeatedAlarms:
-    """Resends firing alarms every minute, and cleared ones until delivered."""
+class RepeatedAlarms(NoticeQueue):
+    """An outbox that sends many changes in one message, and all firing alarms again every minute."""
 
-    def __init__(self, heartbeat: Notice | None = None, every_s: float = REPEAT_S) -> None:
-        self._on: dict[str, Notice] = {} if heartbeat is None else {heartbeat.id: heartbeat}
-        self._cleared: dict[str, _Waiting] = {}
-        self._unheard: dict[str, Notice] = {}
-        self._pauses = Pauses()
-        self._every_s = min(every_s, REPEAT_S)
-        self._next_s = 0.0 if heartbeat else NEVER
+    def __init__(self, store: Store, name: str, heartbeat: Notice | None = None, every_s: float = NEVER) -> None:
+        super().__init__(store, name, heartbeat, min(every_s, REPEAT_S))
+        self._beat_s = 0.0
+
+    def told(self, notices: Sequence[Notice], now_s: float) -> None:
+        # A steady flow of changes must not put off the repetition.
+        self._pauses.answered()
+        self._remove(notices)
+
+    def failed(self, now_s: float) -> None:
+        super().failed(now_s)
+        self._beat_s = 0.0
+
+    def refused(self, notices: Sequence[Notice], now_s: float) -> list[Notice]:
+        """Alertmanager keeps the valid alerts of a message that it rejects. Firing alarms are still repeated."""
+        self.failed(now_s)
+        return self._remove(notices)
+
+    def _message(self, now_s: float) -> tuple[Notice, ...]:
+        changes: dict[str, Notice] = {}
+        for notice in self._waiting.values():
+            if notice.alarm in changes:
+                return tuple(changes.values())  # within one message, two changes of an alarm have no order
+            changes[notice.alarm] = notice
+        if now_s < self._beat_s:
+            return tuple(changes.values())
+        self._beat_s = now_s + self._every_s
+        return (*self._heartbeat, *{**changes, **self.firing}.values())
+
+
+class Digests(NoticeQueue):
+    """An outbox that gathers changes for ``gather_s`` into one message, and reminds of alarms that are not ``muted``.
+
+    The aggregate alarm stays in the queue while the alarms of endpoints explain it, and is dropped if it clears
+    meanwhile. ``epoch_s`` is the Unix time at which the monotonic clock was 0.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        name: str,
+        heartbeat: Notice | None = None,
+        every_s: float = NEVER,
+        *,
+        gather_s: float,
+        remind_s: float,
+        muted: Collection[str],
+        epoch_s: float,
+    ) -> None:
+        super().__init__(store, name, heartbeat, every_s)
+        self._recovered = store.notices(f"recovered/{name}")
+        self._gather_s = gather_s
+        self._remind_s = remind_s
+        self._muted = muted
+        self._epoch_s = epoch_s
+        self._gathered_s = self._reminder_s = 0.0
 
     def add(self, notice: Notice, now_s: float) -> list[Notice]:
-        if notice.state == "cleared":
-            self._on.pop(notice.id, None)
-            self._cleared[notice.id] = _Waiting(notice, now_s)
-        else:
-            self._on[notice.id] = notice
-        self._unheard[notice.id] = notice
-        self._next_s = 0.0
-        return self._drop([each.notice for each in self._cleared.values()][:-WAITING_MAX])
+        if self._changes_due_s() > now_s + self._gather_s:
+            self._gathered_s = now_s + self._gather_s
+        if not self.firing:
+            self._reminder_s = now_s + self._remind_s
+        is_end = notice.state == "cleared" and notice.alarm in self.firing
+        dropped = super().add(notice, now_s)
+        if is_end and notice.is_endpoint_outage:
+            self._recovered["last"] = notice
+        if is_end and notice.alarm == REGIONAL and now_s < self._explained_until_s():
+            self._drop_unheard(notice)
+        return dropped
 
     def due_s(self) -> float:
-        return max(self._pauses.until_s, self._next_s)
-
-    def take(self, now_s: float) -> tuple[Notice, ...]:
-        if now_s < self.due_s():
-            return ()
-        # Before the answer comes, another alarm may ask to be told at once.
-        self._next_s = now_s + self._every_s
-        return (*(each.notice for each in self._cleared.values()), *self._on.values())
+        reminder_s = self._reminder_s if self.firing else NEVER
+        return max(self._pauses.until_s, min(self._changes_due_s(), reminder_s, self._beat_s))
 
     def told(self, notices: Sequence[Notice], now_s: float) -> None:
-        self._pauses.answered()
-        self._drop([each for each in notices if each.state == "cleared"])
-        for notice in notices:
-            if self._unheard.get(notice.id) == notice:
-                del self._unheard[notice.id]
-        if not self._on and not self._cleared:
-            self._next_s = NEVER
-
-    def refused(self, notices: Sequence[Notice], now_s: float) -> None:
-        """Back off after a rejection and drop cleared alarms; firing ones are still resent, as Alertmanager expects."""
-        self._pauses.failed(now_s)
-        self._drop([each for each in notices if each.state == "cleared"])
-
-    def failed(self, now_s: float) -> list[Notice]:
-        self._pauses.failed(now_s)
-        self._next_s = 0.0
-        # By then Alertmanager has resolved them by itself.
-        return self._drop([each.notice for each in self._cleared.values() if now_s - each.since_s > STANDS_S])
+        super().told(notices, now_s)
+        if notices and notices[0].state == "firing":
+            self._reminder_s = now_s + self._remind_s
+        elif notices and notices[0].state != "heartbeat":
+            self._gathered_s = now_s + self._gather_s  # for changes that came during the delivery
 
     def left(self) -> list[Notice]:
-        return list(self._unheard.values())
+        aggregate = self._waiting_aggregate() if self._explained_until_s() > self._gathered_s else None
+        return [notice for notice in self._waiting.values() if notice is not aggregate]
 
-    def _drop(self, notices: Sequence[Notice]) -> list[Notice]:
-        for notice in notices:
-            self._cleared.pop(notice.id, None)
-            if self._unheard.get(notice.id) == notice:
-                del self._unheard[notice.id]
-        return list(notices)
+    def hurry(self) -> None:
+        self._gathered_s -= self._gather_s
+        self._gather_s = 0.0
+
+    def _message(self, now_s: float) -> tuple[Notice, ...]:
+        if now_s >= self._changes_due_s():
+            self._gathered_s = now_s
+            return tuple(self.left())
+        if now_s >= self._reminder_s:
+            known = [notice for notice in self.firing.values() if not self.is_waiting(notice)]
+            reminders = tuple(replace(notice, state="firing") for notice in known if notice.alarm not in self._muted)
+            if reminders and self._reminder_s:  # 0 after a restart, which is no reason to remind
+                return reminders
+            self._reminder_s = now_s + self._remind_s
+        return self._heartbeat if now_s >= self._beat_s else ()
+
+    def _changes_due_s(self) -> float:
+        if not self._waiting:
+            return NEVER
+        if len(self._waiting) == 1 and self._waiting_aggregate():
+            return max(self._gathered_s, self._explained_until_s())
+        return self._gathered_s
+
+    def _waiting_aggregate(self) -> Notice | None:
+        aggregate = self.firing.get(REGIONAL)
+        return aggregate and self._waiting.get(aggregate.key)
+
+    def _explained_until_s(self) -> float:
+        """Until when the aggregate alarm would only repeat what the alarms of endpoints say."""
+        if any(notice.is_endpoint_outage for notice in self.firing.values()):
+            return NEVER
+        last = self._recovered.get("last")
+        if last is None or last.cleared_s is None:
+            return -NEVER
+        return last.cleared_s - self._epoch_s + AGGREGATE_LAG_S

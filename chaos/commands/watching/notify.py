@@ -13,10 +13,12 @@ import typer
 
 from blackstart.errors import ExitCode, InputError
 from canaries.monitor.canary_run import CanaryRun
+from canaries.notify.bodies import LISTED_MAX
 from canaries.notify.delivery import deliver
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Secrets, load
 from canaries.notify.notifier import Notifier, Result
+from canaries.notify.store import FILE, Store
 from chaos.commands.terminal import console
 
 NotifyOption = Annotated[
@@ -66,11 +68,13 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
     """Notify the receivers of this run's alarms until it ends, resuming from any earlier run's state."""
     if file is None:
         return
+    warn = partial(console().print, style="yellow", markup=False, soft_wrap=True)
     if not any(receiver.heartbeat_s for receiver in file.receivers):
-        note = "no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'"
-        console().print(note, style="yellow", soft_wrap=True)
-    notifier = Notifier(file, canary_run.watched.name, look_back_s, partial(report, canary_run))
+        warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
+    store = Store(canary_run.run.canaries / FILE, warn)
+    notifier = Notifier(file, canary_run.watched.name, look_back_s, partial(report, canary_run), store=store)
     notifier.resume(canary_run.remembered("fault", "alarm", "notify"))
+    canary_run.firing.update(notifier.firing)
     canary_run.listener = notifier
     notifier.start()
 
@@ -78,6 +82,8 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
 def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
     """Record and print the delivery result of notifications."""
     told = [{"id": notice.id, "alarm": notice.alarm, "state": notice.state} for notice in notices]
+    if result != "told":
+        del told[LISTED_MAX:]  # a long backlog would push everything else out of the event log
     canary_run.emit("notify", receiver=receiver, result=result, notices=told, why=why)
     style = "dim" if result == "told" else "yellow"
     line = f"{time.strftime('%H:%M:%S')} {sentence(receiver, result, notices, why)}"
@@ -85,5 +91,7 @@ def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequen
 
 
 def sentence(receiver: str, result: Result, notices: Sequence[Notice], why: str) -> str:
-    what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices) or "heartbeat"
+    what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices[:LISTED_MAX]) or "heartbeat"
+    if len(notices) > LISTED_MAX:
+        what += f" and {len(notices) - LISTED_MAX:,} more"
     return f"{receiver} {WORDS[result]}: {what} ({why})"

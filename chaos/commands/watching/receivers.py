@@ -31,7 +31,7 @@ class Receivers:
         self._alertmanagers = [it for it in file.receivers if it.alertmanager is not None] if silenced else []
         if silenced and not self._alertmanagers:
             raise InputError(f"--silence needs an Alertmanager, and {name} names none")
-        self._unsilenced = [it.name for it in file.receivers if silenced and (it.webhook or it.command)]
+        self._unsilenced = [it.name for it in file.receivers if silenced and (it.webhook or it.command or it.apprise)]
         self._prepared = prepared
         self._out = out
         self._watched = f"game day {secrets.token_hex(3)}"

@@ -93,7 +93,7 @@ def forgets_what_it_said(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def gives_up_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(NoticeQueue, "failed", lambda self, now_s: self._give_up({it.id for it in self.left()}))
+    monkeypatch.setattr(NoticeQueue, "failed", lambda self, now_s: self.told(self.left(), now_s))
 
 
 def never_clears(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -222,19 +222,26 @@ def test_an_alarm_that_nobody_heard_of_is_told_by_the_next_canaries(monkeypatch:
     with receiving(port) as receiver:
         second = Told(hook, before=first.events)
         second.notifier.close()
-        assert receiver.taken() == ONCE[:1]
+        assert receiver.taken() == [ONCE[0], ("over", "fired"), ("over", "cleared")]
 
 
-def test_a_refusal_and_a_redirect_are_said_and_not_repeated() -> None:
-    with receiving(answer=lambda number: 302 if number else 404) as receiver:
+def test_a_missing_page_and_a_redirect_are_retried_at_the_same_address() -> None:
+    with receiving(answer=lambda number: (404, 302, 200)[number]) as receiver:
         told = Told({"name": "hook", "webhook": receiver.url})
         told.alarm("fired")
-        told.alarm("fired", "another")
-        wait_until(lambda: len(told.reports) == 2)
-        told.alarm("cleared")
+        wait_until(lambda: told.results("hook") == ["failing", "told"])
         told.notifier.close()
-        assert told.reports == [("hook", "given-up", "answered 404"), ("hook", "given-up", "answered 302")]
-        assert [each.path for each in receiver.heard] == ["/", "/"]
+        assert [each.path for each in receiver.heard] == ["/"] * 3
+
+
+@pytest.mark.long
+def test_apprise_delivers_and_keeps_its_url_secret() -> None:
+    notices = [Notice("x", "fired", "c", 0.0, why="503", endpoint="cart")]
+    with receiving() as receiver:
+        assert deliver(Wanted(name="a", apprise=f"json://127.0.0.1:{receiver.port}", timeout=60), notices).ok
+        assert receiver.heard[0].body["message"] == "x fired on cart: 503"
+    answer = deliver(Wanted(name="a", apprise="nonsense://secret", timeout=60), notices)
+    assert answer == (False, "has a URL that Apprise does not understand", False, "")
 
 
 def test_a_command_gets_the_alarm_on_its_input_and_in_its_environment(tmp_path: Path) -> None:

@@ -44,7 +44,7 @@ def test_a_value_that_is_missing_is_the_only_thing_told(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("receiver", "wanted"),
     [
-        ("{name: x}", "a receiver has one of 'webhook', 'command', 'alertmanager' and 'grafana'"),
+        ("{name: x}", "a receiver has one of 'webhook', 'command', 'apprise', 'alertmanager' and 'grafana'"),
         ("{name: x, webhook: 'http://h/', command: [a]}", "a receiver has one of"),
         ("{name: x, command: [a], format: slack}", "only a webhook has a 'format'"),
         ("{name: x, webhook: 'http://h/'}\n  - {name: x, command: [a]}", "two receivers are called 'x'"),

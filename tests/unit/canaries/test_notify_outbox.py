@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from canaries.notify.episodes import Episodes, Notice
-from canaries.notify.outbox import PAUSE_MAX_S, REPEAT_S, STALE_S, STANDS_S, WAITING_MAX, NoticeQueue, RepeatedAlarms
+from canaries.notify.outbox import AGGREGATE_LAG_S, NEVER, PAUSE_MAX_S, REPEAT_S, Digests, NoticeQueue, RepeatedAlarms
+from canaries.notify.store import Store
 
 BEAT = Notice(alarm="beat", state="heartbeat", watched="c", since_s=0.0)
 
@@ -19,7 +22,7 @@ def cleared(number: int = 0) -> Notice:
 
 
 def test_a_receiver_that_is_away_is_tried_with_growing_pauses_and_hears_once() -> None:
-    queue = NoticeQueue()
+    queue = NoticeQueue(Store(), "r")
     queue.add(fired(), 0.0)
     now, tries = 0.0, []
     while now < 300.0:
@@ -34,28 +37,61 @@ def test_a_receiver_that_is_away_is_tried_with_growing_pauses_and_hears_once() -
     assert queue.take(now + PAUSE_MAX_S) == ()
 
 
-def test_what_is_over_for_long_before_anybody_heard_is_given_up_but_never_what_is_on() -> None:
-    queue = NoticeQueue()
-    for notice in (fired(1), fired(2), cleared(2)):
+def test_a_full_queue_drops_only_what_is_over_and_unheard(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("canaries.notify.outbox.WAITING_MAX", 1)
+    queue = NoticeQueue(Store(), "r")
+    queue.add(fired(1), 0.0)
+    queue.take(0.0)
+    for notice in (fired(2), fired(3), cleared(1), cleared(2)):
         queue.add(notice, 0.0)
-    assert queue.failed(STALE_S) == []
-    assert queue.failed(STALE_S + 1) == [fired(2), cleared(2)]
-    assert queue.left() == [fired(1)]
+    assert queue.left() == [fired(1), fired(3), cleared(1)]
 
 
-def test_a_queue_is_bounded_and_nobody_hears_the_end_of_what_he_never_heard_of() -> None:
-    queue = NoticeQueue()
-    dropped = [notice for number in range(WAITING_MAX + 1) for notice in queue.add(fired(number), 0.0)]
-    assert dropped == [fired(0)]
-    queue.add(cleared(0), 0.0)
-    assert cleared(0) not in queue.left()
-    queue.refused((fired(1),), 0.0)
-    queue.add(cleared(1), 0.0)
-    assert cleared(1) not in queue.left()
+def test_a_rejected_message_is_only_dropped_once_another_was_accepted() -> None:
+    queue = NoticeQueue(Store(), "r")
+    queue.add(fired(1), 0.0)
+    for now in range(0, 86400, 60):
+        assert queue.refused(queue.take(now), now) == []
+    queue.add(fired(2), 1e5)
+    queue.told(queue.take(1e5), 1e5)
+    assert queue.refused(queue.take(1e5), 1e5) == [fired(1)]
+
+
+def chat(changes: dict[int, str], remind_s: float = NEVER, muted: tuple[str, ...] = ()) -> dict[float, str]:
+    """The messages of an hour by their second, for changes such as ``{0: "a fired"}``."""
+    queue = Digests(Store(), "r", gather_s=12, remind_s=remind_s, muted=muted, epoch_s=1000)
+    episodes, messages = Episodes("c", 0.0), {}
+    for now in range(3600):
+        if now in changes:
+            name, state = changes[now].split()
+            about = {} if name == "cfa-availability" else {"endpoint": name, "topic": "availability"}
+            queue.add(episodes.hear(alarm(state, now, name) | about), now)
+        if notices := queue.take(now):
+            queue.told(notices, now)
+            messages[now] = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices)
+    return messages
+
+
+@pytest.mark.parametrize(("begin", "end"), [(5, 305), (120, 200), (120, 600), (400, 700)])
+def test_people_get_one_message_for_an_outage_whenever_the_aggregate_fires(begin: int, end: int) -> None:
+    outage = {0: "a fired", 10: "b fired", 300: "a cleared", 310: "b cleared"}
+    aggregate = {begin: "cfa-availability fired", end: "cfa-availability cleared"}
+    assert chat(outage | aggregate) == {12: "a fired, b fired", 312: "a cleared, b cleared"}
+
+
+def test_people_hear_of_an_aggregate_that_no_endpoint_explains() -> None:
+    aggregate = "cfa-availability fired"
+    assert chat({0: aggregate}) == {12: aggregate}
+    assert chat({0: "a fired", 60: aggregate, 90: "a cleared"})[90 + AGGREGATE_LAG_S] == aggregate
+
+
+def test_reminders_leave_out_muted_alarms() -> None:
+    messages = chat({0: "a fired", 1: "b fired", 60: "cfa-availability fired", 2500: "a cleared"}, 1000, ("b",))
+    assert messages == {12: "a fired, b fired", 1000: "a firing", 2000: "a firing", 2512: "a cleared"}
 
 
 def test_heartbeats_come_regularly_and_after_alarms() -> None:
-    queue = NoticeQueue(BEAT, 30.0)
+    queue = NoticeQueue(Store(), "r", BEAT, 30.0)
     assert queue.take(0.0) == (BEAT,)
     queue.told((BEAT,), 0.0)
     assert queue.take(29.0) == ()
@@ -66,8 +102,7 @@ def test_heartbeats_come_regularly_and_after_alarms() -> None:
 
 
 def test_alertmanager_hears_of_an_alarm_each_minute_and_once_of_its_end() -> None:
-    standing = RepeatedAlarms()
-    assert standing.take(1e9) == ()
+    standing = RepeatedAlarms(Store(), "r")
     standing.add(fired(), 0.0)
     for minute in range(3):
         now = minute * REPEAT_S
@@ -82,23 +117,12 @@ def test_alertmanager_hears_of_an_alarm_each_minute_and_once_of_its_end() -> Non
 
 
 def test_an_alarm_that_comes_while_alertmanager_answers_does_not_wait_for_a_minute() -> None:
-    standing = RepeatedAlarms()
+    standing = RepeatedAlarms(Store(), "r")
     standing.add(fired(1), 0.0)
     sent = standing.take(0.0)
     standing.add(fired(2), 0.1)
     standing.told(sent, 0.2)
-    assert standing.take(0.2) == (fired(1), fired(2))
-
-
-def test_an_end_that_alertmanager_cannot_hear_is_kept_until_it_knows_by_itself() -> None:
-    standing = RepeatedAlarms()
-    standing.add(fired(), 0.0)
-    standing.told(standing.take(0.0), 0.0)
-    standing.add(cleared(), 1.0)
-    assert standing.failed(2.0) == []
-    assert standing.left() == [cleared()]
-    assert standing.failed(2.0 + STANDS_S) == [cleared()]
-    assert standing.left() == []
+    assert standing.take(0.2) == (fired(2),)
 
 
 def alarm(state: str, at: float, name: str = "cfa-zone-b") -> dict[str, object]:

@@ -1,0 +1,159 @@
+"""No page is lost: in a large outage, across crashes, and beside a disk that fails."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import shutil
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from canaries.notify import notifier, outbox, store
+from canaries.notify.bodies import digest
+from canaries.notify.delivery import DeliveryResult
+from canaries.notify.episodes import Notice
+from canaries.notify.file import NotifyFile, Receiver
+from canaries.series import copy_database
+from tests.helpers.blackstart import wait_until
+
+URL = "http://127.0.0.1:1"
+RECEIVERS = [
+    {"name": "hook", "webhook": URL},
+    {"name": "chat", "webhook": URL, "format": "slack", "gather": 0},
+    {"name": "am", "alertmanager": URL, "heartbeat": 0},
+    {"name": "pager", "webhook": URL, "match": {"severity": "critical", "game_day": ""}},
+]
+
+
+class Rig:
+    """A notifier with a real store, and receivers without a network."""
+
+    def __init__(self, directory: Path) -> None:
+        self.path = directory / store.FILE
+        self.clock = itertools.count(1)
+        self.away: set[str] = set()
+        self.messages: dict[str, list[Sequence[Notice]]] = defaultdict(list)
+        self.warnings: list[str] = []
+
+    def start(self, receivers: Any = RECEIVERS, log: Any = ()) -> None:
+        self.file = NotifyFile(version=1, receivers=receivers, link=URL + "/endpoints/{endpoint}")
+        self.store = store.Store(self.path, self.warnings.append)
+        self.notifier = notifier.Notifier(self.file, "c", 0.0, lambda *report: None, store=self.store)
+        self.notifier.resume(log)
+        self.notifier.start()
+
+    def crash(self) -> None:
+        """Go on with a copy of the files as they are now, as after a reboot."""
+        image = self.path.with_name(f"{next(self.clock)}.image")
+        self.file = None
+        self.store.wait_until_saved()
+        for ending in ("", "-wal"):
+            shutil.copy(f"{self.path}{ending}", f"{image}{ending}")
+        self.notifier.close()
+        self.path = image.with_suffix(".sqlite")
+        copy_database(image, self.path)
+
+    def deliver(self, receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
+        is_current = any(receiver is current for current in getattr(self.file, "receivers", ()))
+        if receiver.name in self.away or not is_current:
+            return DeliveryResult(False, "away")
+        self.messages[receiver.name].append(notices)
+        return DeliveryResult(True, "")
+
+    def alarm(self, name: str, state: str, **fields: Any) -> dict[str, Any]:
+        event = {"event": "alarm", "name": name, "state": state, "boot": 0, "wall": next(self.clock), **fields}
+        self.notifier.hear(event)
+        return event
+
+    def heard(self, receiver: str) -> list[tuple[float, str]]:
+        """When each episode began, and its change; without repetitions."""
+        notices = itertools.chain(*self.messages[receiver])
+        return list(dict.fromkeys((notice.since_s, notice.state) for notice in notices))
+
+
+@pytest.fixture
+def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
+    rig = Rig(tmp_path)
+    monkeypatch.setattr(notifier, "deliver", rig.deliver)
+    monkeypatch.setattr(outbox, "PAUSE_MAX_S", 0.01)
+    monkeypatch.setattr(store, "PATIENCE_S", 60)
+    yield rig
+    rig.notifier.close()
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_receivers_hear_what_a_simple_model_says(rig: Rig, seed: int) -> None:
+    chance = random.Random(seed)
+    names = [receiver["name"] for receiver in RECEIVERS]
+    episodes, expected = {}, defaultdict(list)
+    rig.start()
+    for _ in range(150):
+        alarm, state, held = chance.choice("abcd"), chance.choice(["fired", "cleared"]), chance.random() < 0.2
+        unmatched = chance.choice([{}, {}, {"severity": "warning"}, {"game_day": "drill"}])
+        event = rig.alarm(alarm, state, held=held, **unmatched)
+        since, audience = 0, []
+        if state == "cleared" and alarm in episodes:
+            since, audience = episodes.pop(alarm)
+        elif state == "fired" and alarm not in episodes and not held:
+            since, audience = episodes[alarm] = event["wall"], names[:-1] if unmatched else names
+        for name in audience:
+            expected[name].append((since, state))
+        if chance.random() < 0.2:
+            rig.away ^= {chance.choice(names)}
+            rig.store.wait_until_saved()
+        if chance.random() < 0.05 and episodes:
+            rig.crash()
+            rig.start()
+        assert rig.notifier.firing == set(episodes)
+    rig.away.clear()
+    wait_until(lambda: all(len(rig.heard(name)) >= len(expected[name]) for name in names))
+    assert {name: rig.heard(name) for name in names} == expected
+
+
+@pytest.mark.long
+def test_5000_alarms_all_arrive_and_are_one_message_in_a_chat(rig: Rig) -> None:
+    rig.start([RECEIVERS[0], {**RECEIVERS[1], "gather": 600}])
+    for number in range(5000):
+        rig.alarm(f"a{number}", "fired", endpoint=f"svc/{number}", why="503")
+    wait_until(lambda: len(rig.messages["hook"]) == 5000, 100)
+    rig.notifier.close()
+    (message,) = rig.messages["chat"]
+    assert digest(message)[:3] == ["Alarms: 5,000 fired", "a0 fired on svc/0: 503", f"{URL}/endpoints/svc%2F0"]
+
+
+def test_the_log_adds_what_the_store_has_missed_and_a_clearing_follows_its_firing(rig: Rig) -> None:
+    rig.start()
+    fired = rig.alarm("a", "fired")
+    rig.crash()
+    log = [fired, fired | {"state": "cleared"}, fired | {"name": "b", "wall": 9}, fired | {"name": "c", "held": True}]
+    rig.start([RECEIVERS[0], {**RECEIVERS[3], "match": {"az": "x"}}], log)
+    rig.notifier.close()
+    assert rig.heard("hook") == [(1, "fired"), (1, "cleared"), (9, "fired")]
+    assert rig.heard("pager") == [(1, "fired"), (1, "cleared")]
+
+
+def test_a_damaged_file_on_a_full_disk_stops_no_page_and_is_written_later(rig: Rig) -> None:
+    def full(path: Path) -> sqlite3.Connection:
+        db = sqlite3.connect(path)
+        db.execute("PRAGMA max_page_count=1")
+        return db
+
+    rig.path.write_bytes(b"damaged" * 1000)
+    rig.away = {"pager"}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(store, "RETRY_S", 0.05)
+        patch.setattr(store, "_connect", full)
+        rig.start()
+        rig.alarm("a", "fired")
+        wait_until(lambda: rig.heard("hook"))
+        patch.setattr(store, "_connect", sqlite3.connect)
+        wait_until(lambda: "written again" in rig.warnings[-1])
+    rig.crash()
+    rig.away.clear()
+    rig.start()
+    wait_until(lambda: rig.heard("pager") == [(1, "fired")])

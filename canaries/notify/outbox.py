@@ -105,11 +105,14 @@ class NoticeQueue:
 
         A broken receiver rejects everything, so a message is only to blame if another was accepted between two tries.
         """
-        self.failed(now_s)
         first = notices[0]
         if self._accepted_at_refusal.setdefault(first.key, self._accepted) < self._accepted:
             return self._remove(notices)
+        is_repeated = first.alarm in self._passed_over
         self._passed_over.add(first.alarm)
+        # One pause for each round: with one for each rejected message, a new page could wait for hours.
+        if is_repeated or all(notice.alarm in self._passed_over for notice in self._waiting.values()):
+            self.failed(now_s)
         return []
 
     def is_waiting(self, notice: Notice) -> bool:

@@ -57,6 +57,16 @@ def test_a_rejected_message_is_only_dropped_once_another_was_accepted() -> None:
     assert queue.refused(queue.take(1e5), 1e5) == [fired(1)]
 
 
+def test_rejected_messages_share_one_pause() -> None:
+    queue = NoticeQueue(Store(), "r")
+    for number in range(3):
+        queue.add(fired(number), 0.0)
+    for number in range(3):
+        assert queue.take(0.0) == (fired(number),)
+        queue.refused([fired(number)], 0.0)
+    assert queue.take(0.0) == ()
+
+
 def chat(changes: dict[int, str], remind_s: float = NEVER, muted: tuple[str, ...] = ()) -> dict[float, str]:
     """The messages of an hour by their second, for changes such as ``{0: "a fired"}``."""
     queue = Digests(Store(), "r", gather_s=12, remind_s=remind_s, muted=muted, epoch_s=1000)

@@ -12,9 +12,10 @@ import threading
 from collections import OrderedDict, UserDict
 from collections.abc import Callable
 from contextlib import closing, suppress
-from dataclasses import asdict
 from pathlib import Path
 from typing import Final
+
+import msgspec
 
 from canaries.notify.episodes import Notice
 
@@ -23,7 +24,9 @@ RETRY_S: Final = 5.0
 PATIENCE_S: Final = 2.0
 """How long a page waits for a disk that hangs."""
 SCHEMA: Final = "CREATE TABLE IF NOT EXISTS notices (list TEXT, key TEXT, notice TEXT, UNIQUE (list, key))"
-PUT: Final = "INSERT INTO notices VALUES (?, ?, ?) ON CONFLICT (list, key) DO UPDATE SET notice = excluded.notice"
+KEYS: Final = "SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]')"
+DELETE: Final = f"DELETE FROM notices WHERE (list, key) IN ({KEYS} FROM json_each(?))"
+PUT: Final = f"REPLACE INTO notices {KEYS}, json_extract(value, '$[2]') FROM json_each(?)"
 Change = tuple[str, str, Notice | None]
 """A list's name, a key, and the new notification; None deletes."""
 
@@ -146,12 +149,7 @@ class Store:
             with self._changed:
                 changes, self._changes = self._changes, []
                 recorded = self._recorded
-            for name, key, notice in changes:
-                if notice is None:
-                    db.execute("DELETE FROM notices WHERE list = ? AND key = ?", (name, key))
-                else:
-                    db.execute(PUT, (name, key, json.dumps(asdict(notice))))
-            db.commit()
+            _commit(db, changes)
             if self._failing:
                 self._say(f"{FILE} is written again")
             with self._changed:
@@ -172,6 +170,19 @@ def _connect(path: Path) -> sqlite3.Connection:
     # With this, the write-ahead log needs no index file, for which a full disk would have no room.
     db.execute("PRAGMA locking_mode=EXCLUSIVE")
     return db
+
+
+def _commit(db: sqlite3.Connection, changes: list[Change]) -> None:
+    """Write changes in two statements. After each statement, this thread must wait for its turn to run Python again."""
+    latest: dict[tuple[str, str], Notice | None] = {}
+    for name, key, notice in changes:
+        latest.pop((name, key), None)  # what is added again goes to the end
+        latest[name, key] = notice
+    deleted = [place for place, notice in latest.items() if notice is None]
+    rows = [(*place, msgspec.to_builtins(notice)) for place, notice in latest.items() if notice is not None]
+    db.execute(DELETE, [json.dumps(deleted)])
+    db.execute(PUT, [json.dumps(rows)])
+    db.commit()
 
 
 def _set_aside(path: Path) -> None:

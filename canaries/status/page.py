@@ -1,0 +1,151 @@
+"""Writes the status page. Of the user's words, the template gets only titles and groups, so it can leak no others."""
+
+from __future__ import annotations
+
+import sqlite3
+import time
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+
+from canaries.availability import Count
+from canaries.catalog import Catalog, Entry
+from canaries.incidents import Incident, read_incidents
+from canaries.series import COARSE_S, KEPT_S
+from canaries.uptime import DAY_S, DAYS, DailyUptime
+from canaries.watchdog import MISSED, SILENT
+from reports.phrases import percent, shortened
+
+TEMPLATES: Final = Path(__file__).parent / "templates"
+HEADLINES: Final = {
+    "outage": "There is an outage",
+    "degraded": "Some services are degraded",
+    "unknown": "The state of some services is unknown",
+    "maintenance": "Maintenance is under way",
+    "operational": "All services are operational",
+}
+"""By state, the worst first."""
+INCIDENTS_MAX: Final = 20
+
+
+class StatusPage:
+    """A status page in ``directory``. ``records`` is the run's directory ``canaries``. For one thread at a time."""
+
+    def __init__(self, directory: Path, title: str, records: Path) -> None:
+        self._directory = directory
+        self._title = title
+        self._records = records
+        self._uptime = DailyUptime(records / "series.sqlite")
+        environment = Environment(
+            loader=FileSystemLoader(TEMPLATES), autoescape=True, undefined=StrictUndefined, trim_blocks=True
+        )
+        environment.filters.update(utc=_utc, percent=percent, shortened=shortened)
+        self._template = environment.get_template("index.html.j2")
+
+    def write(self, catalog: Catalog, firing: Sequence[Incident], now: float) -> None:
+        """Replace the page with one for the Unix time ``now``. Raises :class:`OSError`."""
+        public = [entry for entry in catalog.endpoints if entry.public]
+        titles = {entry.name: entry.title for entry in public}
+        with suppress(sqlite3.Error):  # an outage must be published even without the series
+            self._uptime.catch_up(set(titles), now)
+        states = self._states(public, catalog, firing, now)
+        groups = defaultdict(list)
+        for entry in public:
+            groups[entry.group].append({"title": entry.title, "state": states[entry.name], **self._days(entry, now)})
+        incidents = [incident for incident in firing if states.get(incident.endpoint) != "maintenance"]
+        incidents += [incident for incident in read_incidents(self._records, since=now - KEPT_S) if incident.cleared]
+        worst = _worst(list(states.values()))
+        page = self._template.render(
+            title=self._title,
+            now=now,
+            state=worst,
+            headline=HEADLINES[worst],
+            groups=groups,
+            incidents=_incident_rows(incidents, titles),
+            maintenance=_maintenance_rows(catalog, titles, now),
+        )
+        # Files of their own, since a web server's content security policy may forbid inline styles and scripts.
+        for name in ("status.css", "status.js"):
+            _publish(self._directory / name, (TEMPLATES / name).read_bytes())
+        _publish(self._directory / "index.html", page.encode(errors="replace"))
+
+    def _states(
+        self, public: Sequence[Entry], catalog: Catalog, firing: Sequence[Incident], now: float
+    ) -> dict[str, str]:
+        states = {entry.name: "unknown" for entry in public}
+        if any(incident.name == SILENT for incident in firing):
+            return states
+        for entry in public:
+            patience_s = COARSE_S + self._uptime.window_s + MISSED * entry.interval_s
+            if now - self._uptime.last_good.get(entry.name, 0.0) < patience_s:
+                states[entry.name] = "operational"
+        for incident in firing:
+            if incident.endpoint in states:
+                states[incident.endpoint] = _worst([states[incident.endpoint], _state_during(incident)])
+        for period in catalog.quiet:
+            if period.kind == "maintenance" and period.covers(now):
+                states.update(dict.fromkeys(states.keys() & period.endpoints, "maintenance"))
+        return states
+
+    def _days(self, entry: Entry, now: float) -> dict[str, Any]:
+        today, total, days = int(now // DAY_S), Count(), []
+        for day in range(today - DAYS + 1, today + 1):
+            count = self._uptime.count(entry.name, day)
+            total.sent += count.sent
+            total.good += count.good
+            days.append((day * DAY_S, count.share))
+        return {"days": days, "uptime": total.share}
+
+
+def _worst(states: Sequence[str]) -> str:
+    return min(states, key=list(HEADLINES).index, default="unknown")
+
+
+def _state_during(incident: Incident) -> str:
+    if incident.topic in ("certificate", "monitor"):  # customers notice neither
+        return "operational"
+    if incident.topic == "availability" and incident.severity == "critical":
+        return "outage"
+    return "degraded"
+
+
+def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> list[dict[str, Any]]:
+    """Open incidents, then the newest. Alarms that fired and cleared in the same minutes make one row."""
+    rows: dict[tuple[bool, float, float, str], dict[str, Any]] = {}
+    for incident in incidents:
+        state = _state_during(incident)
+        if incident.endpoint not in titles or state == "operational":
+            continue
+        key = (incident.cleared is None, incident.fired // 60, (incident.cleared or 0) // 60, state)
+        row = rows.setdefault(key, {"state": state, "begin": incident.fired, "end": incident.cleared, "titles": set()})
+        row["titles"].add(titles[incident.endpoint])
+    return [rows[key] for key in sorted(rows, reverse=True)[:INCIDENTS_MAX]]
+
+
+def _maintenance_rows(catalog: Catalog, titles: Mapping[str, str], now: float) -> list[dict[str, Any]]:
+    rows = []
+    for period in catalog.quiet:
+        affected = {titles[name] for name in period.endpoints if name in titles}
+        if period.kind == "maintenance" and period.end > now and affected:
+            rows.append({"state": "maintenance", "begin": period.begin, "end": period.end, "titles": affected})
+    return rows
+
+
+def _utc(wall: float, pattern: str = "%d %b %Y, %H:%M UTC") -> str:
+    return time.strftime(pattern, time.gmtime(wall))
+
+
+def _publish(path: Path, content: bytes) -> None:
+    """Replace a file atomically. A web server is another user, so the modes do not depend on the umask."""
+    for directory in reversed(path.parents):
+        if not directory.exists():
+            directory.mkdir()
+            directory.chmod(0o755)
+    draft = path.with_name(f".{path.name}.new")
+    draft.write_bytes(content)
+    draft.chmod(0o644)
+    draft.replace(path)

@@ -25,6 +25,8 @@ def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, A
         since = "" if alarm is None or alarm.since_s is None else span(now_s - alarm.since_s)
         shares = [shown(share) for share in alarm.shares] if alarm is not None and on else []
         tone, word = ("failed", "⚑ firing") if on else ("ok", "quiet")
+        if alarm is not None and on and alarm.severity == "warning":
+            tone = "unknown"
         if not watched:
             tone, word = ("unknown", "was firing") if on else ("", "was quiet")
         if name in state.never_firing and not on:

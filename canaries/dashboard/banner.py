@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from canaries.alarms import ZONE
+from canaries.dashboard.endpoints import EndpointsView
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import AlarmState, PageState, ShownFault
 from canaries.dashboard.words import (
@@ -20,7 +22,7 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from canaries.dashboard.zones import ailing
-from reports.phrases import ago, agreeing, named, shortened
+from reports.phrases import ago, agreeing, counted, named, shortened
 
 SUFFERS: Final = {
     "power-off": "has no power",
@@ -65,7 +67,7 @@ class Banner(NamedTuple):
     more: str = ""
 
 
-def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
+def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: EndpointsView | None = None) -> Banner:
     """Build the dashboard's headline banner from the run's most important current status."""
     if state.verdict is not None:
         verdict = state.verdict
@@ -77,16 +79,15 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
     silent_s = silence(state, seen)
     if state.ended or silent_s is not None:
         return unwatched(state, 0.0 if silent_s is None else silent_s)
+    if endpoints is not None and (state.probes or endpoints.problems):
+        return of_endpoints(state, endpoints)
     firing, faults = state.firing(), state.active_faults()
     causes = "; ".join(struck(state, fault) for fault in faults[:3])
     if firing and not state.canaries_ended:
         if all(alarm.name in state.watchdog_alarms for alarm in firing):
             return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
         firing = [alarm for alarm in firing if alarm.name not in state.watchdog_alarms]
-        if conditions := [alarm for alarm in firing if alarm.name in state.services.condition_alarms]:
-            worst = next((alarm for alarm in conditions if alarm.name.startswith("data-")), conditions[0])
-            return Banner("bad", "Alarm", own_sentence(firing), sentence(f"at {worst.az}, {worst.why}"))
-        said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing, each_of(state))
+        said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing)
         if not faults and lately.window.overall() == 1 and all(map(lately.window.of_zone, zones_of(state))):
             return Banner(
                 "bad", "Alarm", own_sentence(firing), f"Yet every answer in the last {lately.said} was right."
@@ -102,6 +103,53 @@ def banner(state: PageState, seen: FileSigns, lately: Lately) -> Banner:
     if state.phase:
         return Banner("plain", state.phase.replace("-", " ").capitalize(), DOING.get(state.phase, ""))
     return Banner("plain", "Waiting", "Nothing has been recorded yet.", "" if state.plan else BEGIN)
+
+
+def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
+    """The banner of canaries at endpoints. Only a critical alarm that pages makes it red."""
+    titles = defaultdict(list)
+    for tile in endpoints.sorted_tiles():
+        titles[tile.tone].append(tile.title)
+    if endpoints.problems and endpoints.problems[0].tone == "bad":
+        return worst_problem("Alarm", endpoints)
+    # An outage that is just beginning matters more than a warning that has been on for days.
+    failing = [tile.title for tile in endpoints.sorted_tiles() if tile.tone == "warn" and tile.share not in (None, 1)]
+    if failing:
+        return Banner("warn", "Degraded", f"Probes fail at {shortened(failing)}.", "No critical alarm is on.")
+    if endpoints.problems and endpoints.problems[0].tone == "warn":
+        return worst_problem("Warning", endpoints)
+    if titles["none"]:
+        return Banner("warn", "No data", f"Nothing recent is known of {shortened(titles['none'])}.")
+    if state.warnings:
+        return startup_warning(state)
+    if titles["quiet"]:
+        silenced = any(tile.tone == "quiet" and tile.quiet != "maintenance" for tile in endpoints.tiles.values())
+        word = "Silenced" if silenced else "Maintenance"
+        return Banner("plain", word, f"Nobody is paged for {shortened(titles['quiet'])}.")
+    return Banner("good", "All quiet", "Every endpoint answers its canaries.")
+
+
+def worst_problem(word: str, endpoints: EndpointsView) -> Banner:
+    """A banner that names all endpoints with the worst kind of problem, and explains the oldest."""
+    worst, *others = endpoints.problems
+    titles = dict(worst.endpoints)
+    for problem in others:
+        if (problem.tone, problem.what) == (worst.tone, worst.what):
+            titles |= problem.endpoints
+    headline = worst.what
+    if len(titles) > NAMED_MAX:
+        headline += f": {len(titles):,} of {len(endpoints.tiles):,} endpoints"
+    elif titles:
+        headline += f": {shortened(list(titles.values()), NAMED_MAX)}"
+    more = f"Since {worst.since}: {worst.why.rstrip('.')}."
+    if others:
+        more += f" {counted(len(others), 'more problem')} below."
+    return Banner(worst.tone, word, f"{headline}.", more)
+
+
+def startup_warning(state: PageState) -> Banner:
+    more = f"The alarms panel has {len(state.warnings) - 1} more." if len(state.warnings) > 1 else ""
+    return Banner("warn", "Warning", sentence(state.warnings[0]), more)
 
 
 def unwatched(state: PageState, silent_s: float) -> Banner:
@@ -129,12 +177,12 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
     return Banner("warn", "No news", f"The run has been silent for {since}: its controller may be gone.", said)
 
 
-def alarm_sentence(firing: Sequence[AlarmState], each: str = ZONE) -> str:
+def alarm_sentence(firing: Sequence[AlarmState]) -> str:
     """A sentence that says which zones, or whether the region, are below the availability threshold."""
     zones = sorted({alarm.az for alarm in firing if alarm.az is not None})
-    parts = [agreeing(some(each, zones), "is below the availability threshold")] if zones else []
+    parts = [agreeing(some(ZONE, zones), "is below the availability threshold")] if zones else []
     if any(alarm.az is None for alarm in firing):
-        parts.append("the region is below its threshold" if each == ZONE else "all together are below the threshold")
+        parts.append("the region is below its threshold")
     return sentence(", and ".join(parts))
 
 
@@ -167,6 +215,5 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
         return Banner("warn", "No data", f"Nothing is known of {some(each, untried)} {when}.")
     if state.warnings:
-        more = f"The alarms panel has {len(state.warnings) - 1} more." if len(state.warnings) > 1 else ""
-        return Banner("warn", "Warning", sentence(state.warnings[0]), more)
+        return startup_warning(state)
     return Banner("good", "All quiet", f"Every {each} answers its canaries.")

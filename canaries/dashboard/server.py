@@ -1,4 +1,4 @@
-"""The dashboard's HTTP server: one page and one stream of updates, both protected by a read-only token.
+"""The dashboard's HTTP server: its pages and one stream of updates, all protected by a read-only token.
 
 One task looks at the files and renders what changed; every open page waits for that task, so ten pages cost the
 machine what one does. A page that cannot keep up misses states, never grows a queue.
@@ -12,6 +12,7 @@ import hmac
 import json
 import secrets
 import socket
+import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
@@ -25,19 +26,22 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, PlainTextResponse, Response, StreamingResponse
 from starlette.routing import Route
 
+from canaries.alarms import ZONE
 from canaries.dashboard import drawings, view
 from canaries.dashboard.abort import AbortRefused, abort_shown
 from canaries.dashboard.banner import Banner
+from canaries.dashboard.history import DEFAULT_RANGE, RANGES, history_of
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import FileSigns, each_of
+from canaries.dashboard.words import FileSigns, each_of, local_time, milliseconds, shown, tone_of, zones_of
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer, names_loopback
 from canaries.series import StoredStretch
+from reports.phrases import ago
 from reports.render import page as report_page
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
-PANELS: Final = ("banner", "steps", "zones", "watch", "budgets", "partitions", "timeline", "details")
+PANELS: Final = ("banner", "problems", "steps", "zones", "watch", "budgets", "partitions", "timeline", "details")
 LOOK_S: Final = 0.5
 DRAW_EVERY_S: Final = 2.0
 """The drawing is most of what is sent; nobody sees it move more often than this."""
@@ -59,6 +63,8 @@ class Board:
         self.closing: Callable[[], bool] = lambda: False
         """Whether the server is about to end: open pages must not keep it."""
         self._changed = asyncio.Condition()
+        self._reading = threading.Lock()
+        """Held by the thread that reads or changes the state of the run."""
         self._drawn_at = 0.0
         self._drawn = self._week = ""
         self._days: list[StoredStretch] = []
@@ -69,6 +75,9 @@ class Board:
             undefined=StrictUndefined,
             trim_blocks=True,
             lstrip_blocks=True,
+        )
+        self._environment.filters.update(
+            ago=ago, local_time=local_time, milliseconds=milliseconds, shown=shown, tone_of=tone_of
         )
 
     async def watch(self) -> None:
@@ -82,7 +91,8 @@ class Board:
     def look(self) -> None:
         """Read new run data and render the changed panels. On an exception, show an error banner and keep serving."""
         try:
-            self._look()
+            with self._reading:
+                self._look()
         except Exception as error:
             nothing = FileSigns(0.0, None, False, 0)
             what = f"This page failed: {type(error).__name__}: {error}."
@@ -118,12 +128,29 @@ class Board:
 
     def page(self, nonce: str) -> str:
         """Render the dashboard's complete HTML page."""
-        return self._environment.get_template("page.html.j2").render(
-            self.context,
+        return self._document("page", self.context | {"panels": PANELS}, nonce, "abort.js", "dashboard.js")
+
+    def endpoint_page(self, name: str, chosen: str, access: Mapping[str, str], nonce: str) -> str | None:
+        """Render an endpoint's page for a range of time; None if it is unknown. ``access`` is the query of links."""
+        with self._reading:
+            follower = self.source.follower
+            if follower is None or each_of(follower.state) == ZONE or name not in zones_of(follower.state):
+                return None
+            state, seen = follower.state, follower.seen()
+            context = view.endpoint_page(state, seen, name)
+        now = time.time()
+        if not seen.alive:  # a stored run is shown as of its end
+            now -= seen.age_s or 0.0
+        budgets = [budget for budget in state.budgets if budget.az == name]
+        context |= history_of(follower.path, name, now, budgets, state.window_s)
+        return self._document("endpoint", context | {"chosen": chosen, "access": access}, nonce)
+
+    def _document(self, template: str, context: Mapping[str, Any], nonce: str, *scripts: str) -> str:
+        return self._environment.get_template(f"{template}.html.j2").render(
+            context,
             nonce=nonce,
-            panels=PANELS,
             style=report_page.style() + Markup((TEMPLATES / "dashboard.css").read_text()),
-            script=Markup("".join((TEMPLATES / name).read_text() for name in ("abort.js", "dashboard.js"))),
+            script=Markup("".join((TEMPLATES / name).read_text() for name in ("theme.js", *scripts))),
         )
 
     def update(self, since: int) -> dict[str, Any]:
@@ -171,11 +198,19 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
 
     async def page(request: Request) -> Response:
         nonce = secrets.token_urlsafe(16)
-        policy = (
-            f"default-src 'none'; style-src 'nonce-{nonce}'; script-src 'nonce-{nonce}'; connect-src 'self'; "
-            "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-        )
-        return HTMLResponse(board.page(nonce), headers={**HEADERS, "Content-Security-Policy": policy})
+        return html(board.page(nonce), nonce)
+
+    async def endpoint(request: Request) -> Response:
+        chosen = request.query_params.get("range", DEFAULT_RANGE)
+        if chosen not in RANGES:
+            return refusal(400, f"The range must be one of {', '.join(RANGES)}.")
+        # A token that a proxy sends as a header stays out of the links.
+        access = {"token": token} if request.query_params.get("token") else {}
+        nonce = secrets.token_urlsafe(16)
+        text = await asyncio.to_thread(board.endpoint_page, request.path_params["name"], chosen, access, nonce)
+        if text is None:
+            return refusal(404, "The run that is shown watches no endpoint of this name.")
+        return html(text, nonce)
 
     async def events(request: Request) -> Response:
         if board.pages >= PAGES_MAX:
@@ -199,6 +234,7 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
         return PlainTextResponse("The run was asked to revert its faults and end.\n", status_code=202, headers=HEADERS)
 
     routes = [Route("/", page), Route("/events", events), Route("/state.json", state), Route(METRICS, metrics)]
+    routes.append(Route("/endpoints/{name}", endpoint))
     routes = [Route(route.path, guarded(route.endpoint, token), methods=["GET"]) for route in routes]
     routes.append(Route("/abort", guarded(abort, token), methods=["POST"]))
     made = Starlette(routes=routes, lifespan=lifespan)
@@ -245,6 +281,14 @@ def offered(query: Mapping[str, str], headers: Mapping[str, str]) -> str:
     """The token that came with a request."""
     scheme, _, value = headers.get("authorization", "").partition(" ")
     return query.get("token") or (value.strip() if scheme.lower() == "bearer" else "")
+
+
+def html(text: str, nonce: str) -> Response:
+    policy = (
+        f"default-src 'none'; style-src 'nonce-{nonce}'; script-src 'nonce-{nonce}'; connect-src 'self'; "
+        "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    )
+    return HTMLResponse(text, headers={**HEADERS, "Content-Security-Policy": policy})
 
 
 def refusal(status: int, text: str) -> Response:

@@ -13,10 +13,12 @@ from typing import Any, Final
 
 import msgspec
 
+from canaries import catalog
 from canaries.config import OWNER
 from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import FileSigns, kind_of
+from canaries.dashboard.words import FileSigns, kind_of, zones_of
+from canaries.dashboard.zones import CARDS_MAX
 from canaries.rules.budget import SERIES, budgets
 from canaries.series import StoredStretch, read_days
 from canaries.sources import store
@@ -70,6 +72,7 @@ class Follower:
         self._probes: dict[str, Tail] = {}
         self._load: dict[str, Tail] = {}
         self._verdict_at = 0
+        self._versions: dict[Path, tuple[int, int, int]] = {}
         self.days: list[StoredStretch] = []
         """The last week, where canaries have been left running."""
         self._days_at = 0.0
@@ -78,6 +81,8 @@ class Follower:
     def look(self) -> None:
         """Update the state with what was written to the run's files since the last call."""
         self._read_plan()
+        if self._has_changed(self.path / "canaries" / catalog.FILE):
+            self.state.catalog = catalog.read_catalog(self.path / "canaries") or self.state.catalog
         if not self.state.read_wall:
             # Canaries move a full log aside, and with it the history of their alarms.
             with closing(Tail(self.path / "events.1.jsonl", LAST_BYTES)) as earlier:
@@ -106,7 +111,10 @@ class Follower:
             self.state.readings = store.read_newest(self.path / "canaries" / store.FILE)
         if time.monotonic() >= self._days_at:
             self._days_at = time.monotonic() + DAYS_EVERY_S
-            self.days = read_days(self.path / SERIES, end - WEEK_S)
+            self.days = []
+            # The week of hundreds of endpoints is a million rows. Each has it on its own page.
+            if len(zones_of(self.state)) <= CARDS_MAX:
+                self.days = read_days(self.path / SERIES, end - WEEK_S)
 
     def _age_s(self) -> float | None:
         """Seconds since the run's last activity. Prefers its end event to file times, which copying may change."""
@@ -186,8 +194,18 @@ class Follower:
                 tails[az] = Tail(path, LAST_BYTES)
         return sorted(tails.items())
 
+    def _has_changed(self, path: Path) -> bool:
+        """Whether a file was written since the last call, as at a reload of the watch file."""
+        try:
+            status = path.stat()
+        except OSError:
+            return False
+        before = self._versions.get(path)
+        self._versions[path] = (status.st_ino, status.st_mtime_ns, status.st_size)
+        return before != self._versions[path]
+
     def _read_plan(self) -> None:
-        if self.state.plan is not None:
+        if not self._has_changed(self.path / "plan.json") and self.state.plan is not None:
             return
         try:
             self.state.plan = _plan((self.path / "plan.json").read_bytes())

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from canaries.alarms import REGIONAL
 from canaries.availability import Timed
+from canaries.catalog import Catalog
 from canaries.dashboard.partitions import panel_of
 from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import SourceReading
@@ -37,6 +38,13 @@ DARK: Final = "power-off"
 CONDITIONAL: Final = ("cput", "update")
 """Operations that may rightly fail by their condition: a line of load statistics cannot tell that from a refusal."""
 OVER: Final = ("healed", "refused", "failed")
+UNRATED: Final = {
+    "data-": ("data", "critical"),
+    "certificate-expires-": ("certificate", "warning"),
+    "write-limit-": ("monitor", "warning"),
+    "blackstart-": ("monitor", "critical"),
+}
+"""The topic and severity of alarms by the beginning of their names: earlier releases logged neither."""
 
 
 @dataclass(slots=True)
@@ -68,6 +76,21 @@ class AlarmState:
     since_s: float | None = None
     shares: tuple[float | None, ...] = ()
     why: str = ""
+    since_wall: float = 0.0
+    """Unlike ``since_s``, it is also right for an alarm that fired before a reboot."""
+    topic: str = "availability"
+    severity: str = "critical"
+    held: bool = False
+    """Whether maintenance or a silence kept it from paging."""
+
+    def rate(self, event: Mapping[str, Any]) -> None:
+        """Take from an event what the alarm is about, and how urgent it is."""
+        for prefix, rating in UNRATED.items():
+            if self.name.startswith(prefix):
+                self.topic, self.severity = rating
+        self.topic = str(event.get("topic") or self.topic)
+        self.severity = str(event.get("severity") or self.severity)
+        self.held = bool(event.get("held"))
 
 
 @dataclass(slots=True)
@@ -140,6 +163,7 @@ class PageState:
     def __init__(self, name: str) -> None:
         self.name = name
         self.plan: Plan | None = None
+        self.catalog = Catalog()
         self.verdict: Verdict | None = None
         self.cluster = ""
         self.again = ""
@@ -193,6 +217,7 @@ class PageState:
         """When it last gave any answer, be it an error."""
         self.errors: dict[str, tuple[float, str]] = {}
         """When a probe last failed, and how."""
+        self.last_probes: dict[str, tuple[float, Probe]] = {}  # with the time at which each was sent
         self.log: deque[tuple[float, str, str]] = deque(maxlen=LOG_MAX)
         self.probes = self.probes_failed = 0
         self.first_probe_s, self.last_probe_s = math.inf, -math.inf
@@ -246,8 +271,9 @@ class PageState:
             self.services.certificates[az] = probe.certificate_expires
         if right or probe.status:
             self.answered_s[az] = max(t, self.answered_s.get(az, t))
-        if az not in self.urls:
+        if az not in self.urls or probe.endpoint != self.last_probes[az][1].endpoint:
             self.urls[az] = re.sub(r"(?<=//).*@|\?.*", "", probe.endpoint)  # either part may hold a secret
+        self.last_probes[az] = (t, probe)
         self.trouble.take(probe)
         self.probes += 1
         self.probes_failed += not right
@@ -393,7 +419,7 @@ class PageState:
 
     def _alarm(self, t: float, event: Mapping[str, Any]) -> None:
         name, state = str(event["name"]), str(event["state"])
-        az = event.get("az")
+        az = event.get("az") or event.get("endpoint") or None
         alarm = self.alarms.setdefault(name, AlarmState(name, None if az is None else str(az)))
         shares = event.get("shares") or []
         alarm.shares = tuple(None if share is None else float(share) for share in shares)
@@ -404,7 +430,11 @@ class PageState:
                     firing.cleared_s = t
         elif not alarm.on:
             self.firings.append(Firing(name, t))
-        alarm.on, alarm.since_s = state == "fired", t
+        # An alarm that was held back fires again when it pages. The trouble began the first time.
+        if state != "fired" or not alarm.on:
+            alarm.since_s, alarm.since_wall = t, sane(event.get("wall") or t)
+        alarm.on = state == "fired"
+        alarm.rate(event)
         self._say(t, "alarm", f"{name} {state}")
 
     def _alert(self, t: float, event: Mapping[str, Any]) -> None:
@@ -456,14 +486,17 @@ class PageState:
         return [fault for fault in self.faults.values() if fault.active and fault.kind not in ("deploy", "grow")]
 
     def firing(self) -> list[AlarmState]:
-        """Alarms that are on: the regional one first."""
-        return sorted((a for a in self.alarms.values() if a.on), key=lambda alarm: (alarm.az is not None, alarm.name))
+        """Alarms that are on: the regional one first, and warnings last."""
+        firing = [alarm for alarm in self.alarms.values() if alarm.on]
+        return sorted(firing, key=lambda alarm: (alarm.severity == "warning", alarm.az is not None, alarm.name))
 
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
         """Map every alarm's name to the zone that it watches; ``each`` is the word for a zone in alarm names."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
         besides = self.refusal_alarms | self.services.condition_alarms | dict.fromkeys(self.watchdog_alarms)
-        return names | besides | {name: alarm.az for name, alarm in self.alarms.items()}
+        # An alarm that a reload of the watch file has removed is not quiet, but gone.
+        logged = {name: alarm.az for name, alarm in self.alarms.items() if alarm.on or not self.catalog.endpoints}
+        return names | besides | logged
 
     def leads(self) -> dict[str, int]:
         """How many groups each node leads."""

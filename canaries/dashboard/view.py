@@ -6,12 +6,15 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any, Final
 
+from msgspec import to_builtins
+
 from canaries.alarms import ZONE
 from canaries.availability import Window
 from canaries.dashboard.agenda import coming, fault_row, last_faults, phases
 from canaries.dashboard.alarms import alarms, history
 from canaries.dashboard.banner import banner
 from canaries.dashboard.budgets import budget_rows, source_rows
+from canaries.dashboard.endpoints import EndpointsView
 from canaries.dashboard.heat import heat
 from canaries.dashboard.recent import Lately, lately_of
 from canaries.dashboard.state import PageState, percentile_of
@@ -35,7 +38,7 @@ from reports.metrics import percentile
 from reports.phrases import ago, counted, span
 from reports.rundir import Verdict
 
-__all__ = ["FileSigns", "page"]
+__all__ = ["FileSigns", "endpoint_page", "page"]
 
 LOG_ROWS: Final = 9
 
@@ -47,14 +50,20 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
     judged = watched and not state.canaries_ended
     lately, zones = lately_of(state, seen), zones_of(state)
     cards = most_troubled(state, zones, lately)
+    endpoints = None
+    listing: dict[str, Any] = {"endpoints": [], "problems": [], "quiet": []}
+    if each_of(state) != ZONE:
+        endpoints = EndpointsView(state, lately, now_s, watched=judged)
+        listing = {"endpoints": endpoints.sorted_tiles(), "problems": endpoints.problems, "quiet": endpoints.quiet}
     return {
+        **to_builtins(listing),
         "run": state.name,
         "title": title_of(state),
         "each": each_of(state),
         "kind": kind_of(state),
         "facts": facts_of(state),
         "clock": clock(now_s),
-        "banner": banner(state, seen, lately),
+        "banner": banner(state, seen, lately, endpoints),
         "phases": phases(state),
         "coming": coming(state, now_s) if watched else [],
         "abortable": seen.abortable,
@@ -84,6 +93,20 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "log": [(moment_of(state, t, now_s), kind, text) for t, kind, text in last_words(state)],
         "checks": [] if state.verdict is None else checks(state.verdict),
         "unreadable": counted(seen.unreadable, "line") if seen.unreadable else "",
+    }
+
+
+def endpoint_page(state: PageState, seen: FileSigns, name: str) -> dict[str, Any]:
+    """Build the template context for the present state of one endpoint."""
+    silent_s, lately = silence(state, seen), lately_of(state, seen)
+    watched = silent_s is None and not state.canaries_ended
+    endpoints = EndpointsView(state, lately, seen.now_s, watched=watched)
+    return {
+        "tile": endpoints.tiles[name],
+        "zone": zone(state, name, lately, seen.now_s, watched=watched),
+        "problems": endpoints.problems_of([alarm for alarm in endpoints.alarms if alarm.az == name]),
+        "quiet": [period for period in endpoints.quiet if name in period["endpoints"]],
+        "silent": "" if silent_s is None else ago(silent_s),
     }
 
 

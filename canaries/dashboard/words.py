@@ -56,6 +56,8 @@ def over(state: PageState) -> bool:
 
 def zones_of(state: PageState) -> list[str]:
     """All zones that the plan or a probe names."""
+    if state.catalog.endpoints and each_of(state) != ZONE:  # probes also name endpoints that have been removed
+        return sorted(entry.name for entry in state.catalog.endpoints)
     zones = {node.az for node in state.plan.nodes} if state.plan else set()
     if state.plan is not None and each_of(state) != ZONE:
         zones.update(str(name) for name in state.plan.extra.get("endpoints", ()))
@@ -74,6 +76,14 @@ def moment_of(state: PageState, t: float, now_s: float) -> str:
         return clock(t)
     day = time.strftime("%a %d %b ", time.localtime(state.zero_wall + t)) if now_s - t > DAY_S / 2 else ""
     return day + charts.wall_clock(state.zero_wall + t)
+
+
+def local_time(wall: float, now: float, pattern: str = "%H:%M:%S") -> str:
+    """Format a Unix time as local time, with its date unless that is the date of ``now``."""
+    moment = time.localtime(wall)
+    if moment[:3] != time.localtime(now)[:3]:
+        pattern = f"%d %b {pattern}"
+    return time.strftime(pattern, moment)
 
 
 def shown(share: float | None) -> str:

@@ -2,15 +2,24 @@
 (() => {
   "use strict";
   const LOST_MS = 6000, RETRY_MS = 2000;
-  const root = document.documentElement, byId = id => document.getElementById(id);
+  const byId = id => document.getElementById(id);
   let heard = Date.now(), news = null;
 
-  try { if (localStorage.theme) { root.dataset.theme = localStorage.theme; } } catch { /* a browser that keeps nothing */ }
-  byId("theme").onclick = () => {
-    const dark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
-    root.dataset.theme = dark ? "light" : "dark";
-    try { localStorage.theme = root.dataset.theme; } catch { /* as above */ }
-  };
+  // All open pages get the same panels. The token in the links and the search belong to this one.
+  function personalise(part) {
+    for (const link of part.querySelectorAll("[data-endpoint]")) {
+      link.setAttribute("href", `endpoints/${encodeURIComponent(link.dataset.endpoint)}${location.search}`);
+    }
+    const words = (byId("search")?.value ?? "").toLowerCase().split(" ");
+    for (const tile of part.querySelectorAll(".tile")) {
+      const text = `${tile.textContent} ${tile.dataset.search}`.toLowerCase();
+      tile.hidden = !words.every(word => text.includes(word));
+    }
+    part.querySelectorAll(".group").forEach(group => { group.hidden = !group.querySelector(".tile:not([hidden])"); });
+    part.querySelector("#no-match")?.toggleAttribute("hidden", !!part.querySelector(".tile:not([hidden])"));
+  }
+  byId("zones").oninput = () => personalise(document);
+  personalise(document);
 
   // Only what differs is touched: focus, scrolling, a selection and a screen reader's place all hang on elements.
   function patch(old, fresh) {
@@ -61,6 +70,7 @@
     for (const [name, markup] of Object.entries(update.panels)) {
       const fresh = document.createElement("template");
       fresh.innerHTML = markup;
+      personalise(fresh.content);
       if (byId(name)) { patch(byId(name), fresh.content); }
     }
     if (update.panels.timeline) { setTimeout(() => document.querySelectorAll(".chart").forEach(settle)); }

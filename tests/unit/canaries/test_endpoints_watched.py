@@ -103,7 +103,7 @@ def test_an_endpoint_that_goes_away_is_told_from_one_that_stays(
                 wait_until(lambda: ("cfa-endpoint-moto", "fired") in alarms())
             (path,) = (tmp_path / "runs").glob("*-canaries-endpoints-*")
             page = page_of(path)
-            assert "Endpoint moto is below the availability threshold" in page["banner"].sentence
+            assert "Failing: moto." in page["banner"].sentence
             assert [(zone["az"], zone["alarm"]) for zone in page["zones"]] == [("moto", True), ("ours", False)]
             with moto(port, at_theirs):
                 # It has forgotten everything, and gets the table again.

@@ -1,0 +1,162 @@
+"""What is wrong with each endpoint, since when, and why: the dashboard's data for canaries at endpoints. Pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from canaries.alarms import REGIONAL
+from canaries.catalog import Entry
+from canaries.dashboard.recent import Lately
+from canaries.dashboard.state import AlarmState, PageState
+from canaries.dashboard.words import local_time, milliseconds, shown, tone_of, zones_of
+from canaries.dashboard.zones import certificate
+from canaries.watchdog import MISSED
+from reports.metrics import percentile
+from reports.phrases import ago
+
+TONES: Final = ("bad", "warn", "none", "quiet", "good")
+TOPICS: Final = {
+    "data": "Data in danger",
+    "availability": "Failing",
+    "monitor": "Monitoring impaired",
+    "latency": "Slow",
+    "certificate": "Certificate expires",
+}
+"""Like the tones, the worst first."""
+
+
+@dataclass(slots=True)
+class Tile:
+    """An endpoint as the page shows it. ``figure`` is the one that its worst alarm is about."""
+
+    name: str
+    title: str
+    group: str
+    search: str
+    share: float | None = None
+    tone: str = "none"
+    figure: str = "–"
+    caption: str = "not watched"
+    quiet: str = ""
+    """``maintenance`` or ``silence``, while one covers it."""
+
+
+@dataclass(slots=True)
+class Problem:
+    """The firing alarms that have the same topic and cause. Those on the monitor or on all have no ``endpoints``."""
+
+    tone: str
+    what: str
+    why: str
+    since: str
+    endpoints: dict[str, str]
+    """Their titles by name."""
+
+
+class EndpointsView:
+    """The tiles, problems and quiet periods at one moment, each with the worst first."""
+
+    def __init__(self, state: PageState, lately: Lately, now_s: float, *, watched: bool) -> None:
+        self._state, self._lately, self._now_s = state, lately, now_s
+        self._now = (state.zero_wall or 0.0) + now_s
+        self._entries = {name: Entry(name=name, url=state.urls.get(name, "")) for name in zones_of(state)}
+        self._entries.update((entry.name, entry) for entry in state.catalog.endpoints)
+        self.tiles: dict[str, Tile] = {}
+        for name, entry in self._entries.items():
+            labels = [f"{key}={value}" for key, value in entry.labels.items()]
+            self.tiles[name] = Tile(name, entry.title or name, entry.group, " ".join([name, entry.url, *labels]))
+        self.quiet: list[dict[str, Any]] = []
+        self.alarms: list[AlarmState] = []
+        if watched:
+            self._mark_quiet()
+            self.alarms = sorted(state.firing(), key=self._rank)
+            worst = {alarm.az: alarm for alarm in reversed(self.alarms)}
+            for name, tile in self.tiles.items():
+                self._fill(tile, worst.get(name))
+        self.problems = self.problems_of(self.alarms)
+
+    def sorted_tiles(self) -> list[Tile]:
+        return sorted(self.tiles.values(), key=lambda tile: (TONES.index(tile.tone), tile.title))
+
+    def problems_of(self, alarms: Sequence[AlarmState]) -> list[Problem]:
+        """Sum up alarms, so that 500 endpoints that fail for one reason make one problem."""
+        explained = any(alarm.az and alarm.topic == "availability" for alarm in alarms)
+        alike = defaultdict(list)
+        for alarm in alarms:
+            # The alarm on all endpoints together adds nothing to the alarm of the one that fails.
+            if alarm.name != REGIONAL or not explained:
+                alike[self._tone(alarm), TOPICS.get(alarm.topic, "Alarm"), self._why(alarm)].append(alarm)
+        problems = []
+        for (tone, what, why), members in alike.items():
+            fired = members[0].since_wall
+            since = f"{local_time(fired, self._now)} ({ago(max(0.0, self._now - fired))})"
+            titles = {alarm.az: self.tiles[alarm.az].title for alarm in members if alarm.az in self.tiles}
+            problems.append(Problem(tone, what, why, since, titles))
+        return problems
+
+    def _mark_quiet(self) -> None:
+        for period in self._state.catalog.quiet:
+            if period.end <= self._now:
+                continue
+            tiles = [self.tiles[name] for name in period.endpoints if name in self.tiles]
+            when = f"until {local_time(period.end, self._now)}"
+            if not period.covers(self._now):
+                when = f"from {local_time(period.begin, self._now)} {when}"
+            for tile in tiles:
+                if period.covers(self._now) and tile.quiet != "maintenance":
+                    tile.quiet = period.kind
+            titles = {tile.name: tile.title for tile in tiles}
+            self.quiet.append({"kind": period.kind, "when": when, "reason": period.reason, "endpoints": titles})
+
+    def _tone(self, alarm: AlarmState) -> str:
+        tile = self.tiles.get(alarm.az or "")
+        if alarm.held or (tile and tile.quiet and alarm.topic != "data"):
+            return "quiet"
+        return "warn" if alarm.severity == "warning" else "bad"
+
+    def _rank(self, alarm: AlarmState) -> tuple[int, int, float]:
+        return TONES.index(self._tone(alarm)), [*TOPICS, alarm.topic].index(alarm.topic), alarm.since_wall
+
+    def _why(self, alarm: AlarmState) -> str:
+        if alarm.topic == "availability" and alarm.az in self._state.errors:
+            return self._state.errors[alarm.az][1]
+        return alarm.why or f"{alarm.name} fires"
+
+    def _measure(self, name: str) -> tuple[float | None, float | None]:
+        """An endpoint's recent share of right answers, and the 99th percentile of their latency."""
+        share = self._lately.window.of_zone(name)
+        if share is not None:
+            times = [ms for second in self._lately.seconds for ms in second.probe_ms.get(name, ())]
+            return share, percentile(times, 0.99)
+        # An endpoint with a long interval of its own has no probe in most windows.
+        sent_s, probe = self._state.last_probes.get(name, (0.0, None))
+        if probe is None or self._now_s - sent_s > MISSED * self._entries[name].interval_s + probe.ms / 1000:
+            return None, None
+        return float(probe.outcome == "ok"), probe.ms
+
+    def _fill(self, tile: Tile, alarm: AlarmState | None) -> None:
+        tile.share, p99_ms = self._measure(tile.name)
+        tile.tone, tile.figure, tile.caption = tone_of(tile.share), shown(tile.share), "right answers"
+        if self._lately.window.of_zone(tile.name) is not None:
+            tile.caption += f" in the last {self._lately.said}"
+        if tile.tone == "bad":  # red is for alarms
+            tile.tone = "warn"
+        if tile.quiet:
+            tile.tone = "quiet"
+        if alarm is None:
+            return
+        tile.tone = self._tone(alarm)
+        if alarm.topic == "latency":
+            tile.figure, tile.caption = milliseconds(p99_ms), "latency (p99)"
+            if objective_ms := self._entries[tile.name].latency_ms:
+                tile.caption += f"; the objective is {milliseconds(objective_ms)}"
+        elif alarm.topic == "certificate":
+            tile.figure = certificate(self._state, tile.name, self._now_s) or "expires"
+            tile.caption = "left on its certificate"
+        elif alarm.topic != "availability":
+            tile.figure, tile.caption = alarm.name.removesuffix(f"-{tile.name}").replace("-", " "), ""
+        elif tile.share == 1:
+            tile.figure, tile.caption = "alarm", "although the last answers were right"

@@ -1,0 +1,90 @@
+"""Reads the past of one endpoint for its page: uptime, latency, error budgets, alarms and failed probes."""
+
+from __future__ import annotations
+
+import math
+import sqlite3
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from pydantic import TypeAdapter, ValidationError
+
+from canaries.dashboard.budgets import budget_row
+from canaries.dashboard.words import DAY_S, HOUR_S
+from canaries.incidents import read_failures, read_incidents
+from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
+from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, _budget
+from canaries.rules.objective import DEFAULT, Objective
+from canaries.series import COARSE_S, FINE_S, KEPT_S
+from canaries.uptime import copy_endpoint, scratch_database
+
+RANGES: Final = {
+    "1h": ("1 hour", HOUR_S, 60.0),
+    "6h": ("6 hours", 6 * HOUR_S, 300.0),
+    "24h": ("24 hours", DAY_S, 1200.0),
+    "7d": ("7 days", 7 * DAY_S, 2 * HOUR_S),
+    "35d": ("35 days", KEPT_S, 12 * HOUR_S),
+}
+"""The label, the length and the seconds for each column."""
+DEFAULT_RANGE: Final = "24h"
+_COLUMNS: Final = """
+SELECT CAST((end - :begin - 0.001) / :step AS INTEGER), sum(sent), sum(good), avg(nullif(p50_ms, 0)), max(p99_ms)
+FROM {table} WHERE end > :begin AND end <= :end AND sent > 0 GROUP BY 1
+"""
+
+
+def history_of(run: Path, name: str, now: float, budgets: Sequence[ErrorBudget], window_s: float) -> dict[str, Any]:
+    """The template's context. ``budgets`` are those that the run keeps for this endpoint, if any."""
+    charts = {}
+    with suppress(sqlite3.Error), scratch_database() as db:  # the page says that it has no charts
+        copy_endpoint(run / SERIES, name, now, db)
+        for key, (label, length_s, step_s) in RANGES.items():
+            # Columns that are shorter than a window would show false gaps.
+            charts[key] = _chart(db, now, label, length_s, max(step_s, window_s))
+        budgets = budgets or _own_budgets(db, _objectives(run), name, now, window_s)
+    return {
+        "now": now,
+        "charts": charts,
+        "budgets": [budget_row(budget, f"endpoint {name}") for budget in budgets],
+        "incidents": read_incidents(run / "canaries", name),
+        "failures": read_failures(run / "canaries", name),
+    }
+
+
+def _chart(db: sqlite3.Connection, now: float, label: str, length_s: float, step_s: float) -> dict[str, Any]:
+    end = math.ceil(now / step_s) * step_s
+    period = {"begin": end - length_s, "end": end, "step": step_s}
+    table = "fine" if length_s <= FINE_S else "coarse"
+    columns, all_sent, all_good = [], 0, 0
+    for index, sent, good, p50, p99 in db.execute(_COLUMNS.format(table=table), period):
+        begin = period["begin"] + index * step_s
+        columns.append({"x": index, "begin": begin, "share": good / sent, "p50": p50, "p99": p99 or 0.0})
+        all_sent += sent
+        all_good += good
+    uptime = all_good / all_sent if all_sent else None
+    return {**period, "label": label, "width": math.ceil(length_s / step_s), "columns": columns, "uptime": uptime}
+
+
+def _objectives(run: Path) -> Sequence[Objective]:
+    try:
+        return TypeAdapter(list[Objective]).validate_json((run / OBJECTIVES).read_bytes())
+    except (OSError, ValidationError):
+        return DEFAULT[:1]
+
+
+def _own_budgets(
+    db: sqlite3.Connection, objectives: Sequence[Objective], name: str, now: float, window_s: float
+) -> list[ErrorBudget]:
+    """Apply the availability objectives that an endpoint shares with others to its own probes, which ``db`` has."""
+    watched = seconds_watched(db, 0.0, lambda: window_s or COARSE_S)
+    budgets = []
+    for objective in objectives:
+        if objective.within is not None or (objective.az and name not in objective.az):
+            continue
+        account = WindowTotals()
+        for end, _, sent, share in slices(db, objective, 0.0):
+            account.add(end, Totals(watched[end], (1 - share) * watched[end], sent, (1 - share) * sent))
+        budgets.append(_budget(objective, name, account, now, {}, ()))
+    return budgets

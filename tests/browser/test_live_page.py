@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -19,11 +20,14 @@ playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwr
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 pytestmark = needs(CHROMIUM or "chromium")
 
+from canaries.catalog import Entry  # noqa: E402
 from canaries.dashboard import words  # noqa: E402
 from canaries.dashboard.source import ShownRun  # noqa: E402
+from canaries.status.page import StatusPage  # noqa: E402
 from reports.conclude import conclude  # noqa: E402
 from reports.rundir import read_events  # noqa: E402
 from tests.helpers.blackstart import Blackstart  # noqa: E402
+from tests.helpers.monitored import Monitored  # noqa: E402
 from tests.helpers.servers import dashboard as support  # noqa: E402
 
 ARGUMENTS = [
@@ -307,3 +311,30 @@ def test_a_zone_goes_red_and_comes_back_and_the_day_is_aborted(browser: Any, bla
     assert not page.locator("#abort").is_visible()
     page.close()
     wall.close()
+
+
+def test_a_search_survives_updates_and_leads_to_the_page_of_an_endpoint(browser: Any, tmp_path: Path) -> None:
+    monitored = Monitored(tmp_path, [Entry(name=f"[::1]:{port}") for port in range(8000, 8030)])
+    with support.served(ShownRun(tmp_path, tmp_path)) as url:
+        page, trouble = opened(browser, url, 390)
+        page.fill("#search", "8017")
+        monitored.fire("data-lost", "[::1]:8017")
+        playwright.expect(page.locator(".tile:visible")).to_have_text(["[::1]:8017 data lost"], timeout=PATIENCE_MS)
+        page.click(".tile:visible")
+        playwright.expect(page.locator("h1")).to_have_text("[::1]:8017", timeout=PATIENCE_MS)
+        page.close()
+    assert not trouble
+
+
+def test_an_open_status_page_says_when_it_is_out_of_date(browser: Any, tmp_path: Path) -> None:
+    monitored = Monitored(tmp_path, [Entry(name="shop", title="Shop", public=True)])
+    monitored.store(shop=True)
+    StatusPage(tmp_path, "Acme", monitored.records).write(monitored.catalog, [], time.time())
+    page = browser.new_page()
+    page.clock.install()
+    page.goto((tmp_path / "index.html").as_uri())
+    playwright.expect(page.locator(".banner:visible")).to_contain_text("operational")
+    page.clock.fast_forward("06:00")
+    playwright.expect(page.locator(".banner:visible")).to_contain_text("out of date")
+    assert "operational" not in page.inner_text("main").lower()
+    page.close()

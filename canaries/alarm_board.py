@@ -3,8 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from fnmatch import fnmatchcase
 
-from canaries.alarms import OF, REGIONAL, ZONE, AlarmChange, RefusalRule, Rule, alarms_for, refusal_rules, rules_for
+from canaries.alarms import (
+    OF,
+    REGIONAL,
+    ZONE,
+    Alarm,
+    AlarmChange,
+    RefusalRule,
+    Rule,
+    alarms_for,
+    refusal_rules,
+    rules_for,
+)
 from canaries.availability import Sample, Window, Windows
 from canaries.config import Endpoint
 from canaries.outage import OUTAGE_S, TotalOutage
@@ -16,10 +28,11 @@ from reports.rundir.probes import Probe
 
 class AlarmBoard:
     """Counts probes in windows and evaluates alarms on each. Windows start at ``begin_s`` (boot clock) and wait
-    ``grace_s`` for answers. ``each`` is the word for a zone in alarm names. ``rules`` replace the defaults at
-    ``threshold``. ``judged`` gets each closed window before the alarms do. ``excusing`` adds alarms for client errors
-    and throttles, a ``watchdog`` its own. With ``early`` and no ``rules``, a total outage fires before its windows
-    end. ``services`` are the endpoints other than DynamoDB's; ``limits_ms`` are those of latency to count by."""
+    ``grace_s`` for answers. ``each`` is the word for a zone in alarm names. ``rules`` come beside the built-in
+    ones at ``threshold``, but for those whose names match ``disabled``. ``judged`` gets each closed window before the
+    alarms do. ``excusing`` adds alarms for client errors and throttles, a ``watchdog`` its own. With ``early``, a total
+    outage fires the built-in alarms before their windows end. ``services`` are the endpoints other than DynamoDB's;
+    ``limits_ms`` are those of latency to count by. The windows and alarms of an ``earlier`` board go on."""
 
     def __init__(
         self,
@@ -37,6 +50,8 @@ class AlarmBoard:
         judged: Callable[[Window], object] = lambda window: None,
         services: Sequence[Endpoint] = (),
         limits_ms: Collection[float] = (),
+        disabled: Collection[str] = (),
+        earlier: AlarmBoard | None = None,
     ) -> None:
         self.zones = tuple(sorted(zones))
         self.each = each
@@ -44,38 +59,63 @@ class AlarmBoard:
         self.threshold = threshold
         self._judged = judged
         self.windows = Windows(begin_s, window_s, limits_ms)
-        self.own = bool(rules)
+        self.own = bool(rules or disabled)
+        """Whether its alarms are others than the built-in ones."""
+        replaced = {rule.name for rule in rules}
+        self.built_in = {
+            rule.name: rule
+            for rule in rules_for(self.zones, threshold, each)
+            if rule.name not in replaced and not any(fnmatchcase(rule.name, pattern) for pattern in disabled)
+        }
         self.services = {endpoint.az: endpoint for endpoint in services}
         self.conditions = Conditions(services)
         besides = refusal_rules(set(self.zones) - self.services.keys(), threshold) if excusing else ()
         self.watchdog = watchdog
-        self.alarms = alarms_for([*(rules or rules_for(self.zones, threshold, each)), *besides])
+        self.alarms: tuple[Alarm, ...] = alarms_for(
+            [*self.built_in.values(), *rules, *besides], earlier.alarms if earlier else ()
+        )
         self.alarms += watchdog.alarms if watchdog else ()
         self.alarms += self.conditions.alarms
         self._by_name = {alarm.rule.name: alarm for alarm in self.alarms}
-        self._outage = TotalOutage(self.zones) if early and not rules and OF * window_s > OUTAGE_S else None
+        self._outage = TotalOutage(self.zones) if early and self.built_in and OF * window_s > OUTAGE_S else None
         self._own_outages = {name: TotalOutage([name]) for name in self.services}
         """A service does not wait for the others to fail, too."""
         self._out: dict[str, bool] = {}
         """By alarm, whether the latest probes show a total outage."""
         self.last: Window | None = None
         """The newest window that was judged."""
+        if earlier is not None:
+            self._take_over(earlier)
 
-    def take(self, probe: Probe) -> None:
+    def _take_over(self, earlier: AlarmBoard) -> None:
+        self.windows, self.last = earlier.windows, earlier.last
+        self.conditions.take_over(earlier.conditions)
+        if self.zones == earlier.zones:
+            self._outage = earlier._outage
+        for name in self._own_outages.keys() & earlier._own_outages:
+            self._own_outages[name] = earlier._own_outages[name]
+        for name in self._by_name.keys() & earlier.firing():
+            self._by_name[name].firing = True
+
+    def take(self, probe: Probe, *, counts: bool = True) -> None:
+        """A probe that does not count, as in maintenance, still shows since when an outage lasts."""
         result = result_of(probe.outcome, probe.status, probe.error)
         sample = Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result)
-        if self.windows.add(sample) and self.watchdog is not None:
+        is_in_time = self.windows.add(sample) if counts else True
+        if is_in_time and self.watchdog is not None:
             self.watchdog.probed(probe.az, probe.endpoint_az)
         if self._outage is not None:
-            self._take_early(probe, self._outage)
+            outages = self._outages_after(probe, self._outage)
+            self._out.update(outages if counts else {})
 
-    def _take_early(self, probe: Probe, outage: TotalOutage) -> None:
+    def _outages_after(self, probe: Probe, outage: TotalOutage) -> dict[str, bool]:
         own = f"cfa-{self.each}-{probe.endpoint_az}"
-        self._out[REGIONAL] = outage.take(probe)
+        outages = {REGIONAL: outage.take(probe)}
         if probe.endpoint_az in self._own_outages:
-            self._out[own] = self._own_outages[probe.endpoint_az].take(probe)
+            outages[own] = self._own_outages[probe.endpoint_az].take(probe)
         elif len(self.zones) == 1:
-            self._out[own] = self._out[REGIONAL]
+            outages[own] = outages[REGIONAL]
+        return outages
 
     def tick(self, now_s: float) -> list[AlarmChange]:
         """Close finished windows and evaluate the alarms on them; return the alarms that fired or cleared."""
@@ -88,7 +128,7 @@ class AlarmBoard:
 
     def _early_changes(self, now_s: float) -> list[AlarmChange]:
         """On a total outage, fire now the alarms that its windows would fire later, so receivers are notified once."""
-        names = [name for name, is_out in self._out.items() if is_out and name in self._by_name]
+        names = [name for name, is_out in self._out.items() if is_out and name in self.built_in]
         self._out.clear()
         why = f"every probe has failed for {OUTAGE_S:g} s"
         return [change for name in names for change in self._by_name[name].switch(True, now_s, why)]

@@ -1,6 +1,6 @@
 """Evaluates alarm rules on time windows of canary probes, and returns state changes. Pure: reads no clock.
 
-Without rules of the user's own, an alarm fires at availability under a threshold in two of the last three windows.
+A built-in alarm fires at availability under a threshold in two of the last three windows.
 DynamoDB's own thresholds are not published; these are ours. Unless a rule says otherwise, a window without data argues
 for nothing: it neither raises an alarm nor clears one.
 """
@@ -106,6 +106,20 @@ class RefusalRule(Rule):
         return window.accepted(self.zone)
 
 
+@dataclass(frozen=True, slots=True)
+class SlowRule(Rule):
+    """An alarm rule on an endpoint's own objective. It judges only right answers, so an outage does not fire it."""
+
+    limit_ms: float = 0.0
+
+    def measure(self, window: Window) -> float | None:
+        cells = [
+            window.cells.get((canary, str(self.zone), op)) for canary in window.canaries for op in window.operations
+        ]
+        times_ms = [ms for cell in cells if cell for ms in cell.times_ms]
+        return sum(ms <= self.limit_ms for ms in times_ms) / len(times_ms) if times_ms else None
+
+
 class WindowState(NamedTuple):
     """An alarm's rating of a window: bad, good, or between the thresholds and only ``known``, which resets ``for``."""
 
@@ -153,12 +167,18 @@ def refusal_rules(zones: Iterable[str], threshold: float) -> tuple[Rule, ...]:
     )
 
 
-def alarms_for(rules: Iterable[Rule]) -> tuple[Alarm, ...]:
-    """Create an alarm for each rule, in order; a composite rule must come after its members."""
+def alarms_for(rules: Iterable[Rule], earlier: Iterable[Alarm] = ()) -> tuple[Alarm, ...]:
+    """Create an alarm for each rule, in order; a composite rule must come after its members.
+
+    An ``earlier`` alarm goes on if its rule is the same.
+    """
+    kept = {alarm.rule.name: alarm for alarm in earlier}
     alarms: dict[str, Alarm] = {}
     for rule in rules:
         if isinstance(rule, Composite):
             alarms[rule.name] = CompositeAlarm(rule, [alarms[name] for name in rule.members])
+        elif rule.name in kept and kept[rule.name].rule == rule:
+            alarms[rule.name] = kept[rule.name]
         else:
             alarms[rule.name] = BurnAlarm(rule) if isinstance(rule, BurnRate) else Alarm(rule)
     return tuple(alarms.values())

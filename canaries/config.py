@@ -51,6 +51,10 @@ class Endpoint(msgspec.Struct, frozen=True):
     """Operations that the canary's credentials are not allowed to use here."""
     steps: tuple[tuple[ProbeOp, str], ...] = ()
     """Of a service other than DynamoDB: each kind of probe, with the user's words for it, such as ``POST /orders``."""
+    interval_s: float = 0.0
+    timeout_s: float = 0.0
+    limit_s: float = 0.0
+    """For a whole probe. Each of these three overrides the canary's, unless it is 0."""
 
     def probed_with(self, operations: Iterable[str]) -> list[str]:
         """The kinds of probe that it gets from canaries which send these ``operations`` to DynamoDB."""

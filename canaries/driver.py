@@ -44,7 +44,7 @@ from canaries.config import (
 from canaries.owner import OwnerWatch
 from canaries.plan import Round, Rounds
 from canaries.probing import ProbeRecorder
-from loadgen.address import Address
+from loadgen.address import Address, Timeouts
 from loadgen.client import LoadClient, MaybeSent, perform
 from loadgen.fleet import Credentials
 from reports.rundir.clock import boot_s
@@ -102,21 +102,28 @@ class Canary(ProbeRecorder):
 
     def run(self) -> None:
         """Send rounds of probes every interval until stopped or recording fails; then wait for those in flight."""
-        interval_s = self.config.interval_s
+        config = self.config
+        by_interval: dict[float, list[Rounds]] = defaultdict(list)
+        for rounds, endpoint in zip(self.rounds, config.endpoints, strict=False):
+            by_interval[endpoint.interval_s or config.interval_s].append(rounds)
+        if config.owner:
+            gevent.spawn(self._heed)
+        gevent.joinall([gevent.spawn(self._keep_time, *schedule) for schedule in by_interval.items()], raise_error=True)
+        limit_s = max(config.timeouts.attempt_s, *(endpoint.limit_s for endpoint in config.endpoints))
+        self._running.join(timeout=limit_s + 0.5)
+
+    def _keep_time(self, interval_s: float, series: list[Rounds]) -> None:
         # Turns are counted on the boot clock, which all canaries of a machine share: every endpoint is tried in every
         # interval, by one canary after the other.
         turn = math.ceil(boot_s() / interval_s)
-        if self.config.owner:
-            gevent.spawn(self._heed)
         while not self._stopped.wait(max(0.0, turn * interval_s - boot_s())):
-            for at, rounds in enumerate(self.rounds):
-                due_s = turn * interval_s + min(interval_s, SPREAD_S) * at / len(self.rounds)
+            for at, rounds in enumerate(series):
+                due_s = turn * interval_s + min(interval_s, SPREAD_S) * at / len(series)
                 if at and self._stopped.wait(max(0.0, due_s - boot_s())):
                     break
                 self._running.spawn(self._round, rounds, rounds.begin(0 if self.config.apart else turn))
             # Starved of the processor for longer than an interval: go on from now, never in a burst.
             turn = max(turn + 1, math.floor(boot_s() / interval_s))
-        self._running.join(timeout=self.config.timeouts.attempt_s + 0.5)
 
     def _heed(self) -> None:
         owner = OwnerWatch(self.config)
@@ -140,7 +147,8 @@ class Canary(ProbeRecorder):
 
     def _round(self, rounds: Rounds, current: Round) -> None:
         idle, probing = self._idle[rounds], self.config.probing
-        client = idle.pop() if idle else LoadClient(self._addresses, self._signers, self.config.timeouts)
+        timeout_s = self.config.endpoints[current.endpoint].timeout_s or self.config.timeout_s
+        client = idle.pop() if idle else LoadClient(self._addresses, self._signers, Timeouts(timeout_s, timeout_s))
         if probing.fresh_every and self._visits[current.endpoint] % probing.fresh_every == 0:
             client.hang_up(current.endpoint)
         self._visits[current.endpoint] += 1
@@ -162,7 +170,7 @@ class Canary(ProbeRecorder):
 
     def _call(self, client: LoadClient, lap: Lap, endpoint: int, api: str, body: bytes) -> Response:
         """One request, which is given up when its window is about to be judged."""
-        with gevent.Timeout(self.config.overdue_s, MaybeSent(OVERDUE)):
+        with gevent.Timeout(self.config.endpoints[endpoint].limit_s or self.config.overdue_s, MaybeSent(OVERDUE)):
             response = client.call(endpoint, api, body, lap)
             # A wrong clock on this machine is no outage. In our own clusters it is an injected fault.
             answer = (response.status, response.body, response.headers.get("date", ""))

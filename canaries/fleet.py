@@ -30,6 +30,7 @@ from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, parse_probe
 from reports.rundir.tail import Tail
 
+SERVICES_PROGRAM = "canaries.services.driver"
 POLL_S = 0.05
 STOP_MARGIN_S = 3.0
 LOG_BYTES_MAX = 1 << 20
@@ -78,6 +79,7 @@ class CanaryFleet:
         if not zones or not endpoints:
             raise CanaryFailed("canaries need at least one zone and one endpoint")
         self.directory = directory
+        self._logs = directory
         self.mount = mount
         self.zones = tuple(sorted(zones))
         self.endpoints = tuple(sorted(endpoints, key=lambda endpoint: endpoint.az))
@@ -99,7 +101,7 @@ class CanaryFleet:
         if not all(endpoint.steps for endpoint in endpoints):
             self._programs = dict.fromkeys(self.zones, program)
         if services is not None:
-            self._programs[SERVICES] = "canaries.services.driver"
+            self._programs[SERVICES] = SERVICES_PROGRAM
         self.finished: dict[str, dict[str, Any]] = {}
         self._ready: set[str] = set()
         self._credentials = credentials
@@ -113,28 +115,33 @@ class CanaryFleet:
     @property
     def grace_s(self) -> float:
         """How long after it was sent a probe may take to be recorded and read."""
-        return self.overdue_s + RECORD_S
+        return max(self.overdue_s, *(endpoint.limit_s for endpoint in self.endpoints)) + RECORD_S
 
     def launch(self, launcher: Launcher) -> None:
         """Start every canary; returns at once."""
         self.directory.mkdir(parents=True, exist_ok=True)
-        write_credentials(self._secret, self._credentials)
-        if self._services is not None:
-            replace_file(self._orders, msgspec.json.encode(self._services), mode=0o600)
         (self.directory / OWNER).write_text(self._unique)
-        for index, (az, program) in enumerate(self._programs.items()):
-            config = self.directory / f"{az}.json"
-            config.write_bytes(msgspec.json.encode(self._config(index, az)))
+        for az in self._programs:
             # What an earlier canary left in this directory is not ours to count again.
             record = self.directory / f"{az}.jsonl"
             self._tails[az] = Tail(record, last_bytes=0 if record.exists() else None)
             self._tails[az].lines()
-            argv = ["python", "-m", program, "--config", str(config)]
-            mounts = [self.mount]
-            if self.plant is not None:
-                argv += ["--plant", str(self.plant.directory / self.plant.module)]
-                mounts.append(self.plant.directory)
-            self._drivers[az] = launcher(az, argv, mounts=mounts, log=self.directory / f"{az}.log")
+            self._start(az, launcher)
+
+    def _start(self, az: str, launcher: Launcher) -> None:
+        if self._services is not None and az == SERVICES:
+            replace_file(self._orders, msgspec.json.encode(self._services), mode=0o600)
+        else:
+            write_credentials(self._secret, self._credentials)
+        config = self.directory / f"{az}.json"
+        config.write_bytes(msgspec.json.encode(self._config(list(self._programs).index(az), az)))
+        argv = ["python", "-m", self._programs[az], "--config", str(config)]
+        mounts = [self.mount]
+        if self.plant is not None:
+            argv += ["--plant", str(self.plant.directory / self.plant.module)]
+            mounts.append(self.plant.directory)
+        self._ready.discard(az)
+        self._drivers[az] = launcher(az, argv, mounts=mounts, log=self._logs / f"{az}.log")
 
     def _config(self, index: int, az: str) -> CanaryConfig:
         has_services = self._services is not None and az == SERVICES
@@ -158,14 +165,12 @@ class CanaryFleet:
         )
 
     def await_ready(self, limit_s: float) -> None:
-        """Wait until every canary is ready, then delete the credentials file. Raises :class:`CanaryFailed`."""
+        """Wait until every canary is ready, and the credentials file is deleted. Raises :class:`CanaryFailed`."""
         deadline = time.monotonic() + limit_s
         while True:
             self.probes()
             waiting = [az for az in self._programs if az not in self._ready]
             if not waiting:
-                self._secret.unlink(missing_ok=True)
-                self._orders.unlink(missing_ok=True)
                 return
             for az in waiting:
                 if (code := self._drivers[az].poll()) is not None:
@@ -182,6 +187,7 @@ class CanaryFleet:
 
     def renew(self, credentials: Credentials) -> None:
         """Give the canaries other credentials, because theirs expire. Raises :class:`OSError`."""
+        self._credentials = credentials
         for az in self.zones:
             write_credentials(self.directory / f"{RENEWED}{az}", credentials)
 
@@ -192,17 +198,26 @@ class CanaryFleet:
         for az in self._programs:
             if self.keep_bytes:
                 self._trim_log(az)
-            for line in self._tails[az].lines() if az in self._tails else ():
+            for line in self._lines(az):
                 entry = parse_probe(line)
                 if isinstance(entry, Probe):
                     found.append(entry)
                 elif entry["event"] == "ready":
-                    self._ready.add(az)
+                    self._take_ready(az)
                 elif entry["event"] == "finished":
                     self.finished[az] = entry
                 elif entry["event"] in ("condition", "note"):
                     self.events.append(entry)
         return found
+
+    def _lines(self, az: str) -> list[bytes]:
+        return self._tails[az].lines() if az in self._tails else []
+
+    def _take_ready(self, az: str) -> None:
+        self._ready.add(az)
+        if self._ready >= self._programs.keys():
+            self._secret.unlink(missing_ok=True)
+            self._orders.unlink(missing_ok=True)
 
     def died(self) -> str | None:
         """A message about the first canary that exited unexpectedly, if any."""
@@ -237,7 +252,7 @@ class CanaryFleet:
 
     def _trim_log(self, az: str) -> None:
         """Cut an oversized log to its tail, in place: the canary has it open."""
-        log = self.directory / f"{az}.log"
+        log = self._logs / f"{az}.log"
         with contextlib.suppress(OSError):
             if log.stat().st_size > LOG_BYTES_MAX:
                 log.write_text(self._said(az) + "\n")
@@ -246,4 +261,4 @@ class CanaryFleet:
         return "the canary" if self.apart else f"the canary of zone {az}"
 
     def _said(self, az: str) -> str:
-        return log_tail(self.directory / f"{az}.log")
+        return log_tail(self._logs / f"{az}.log")

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 from canaries.catalog import Severity
-from canaries.series import open_to_write, select
+from canaries.series import Database, select
 
 FILE: Final = "incidents.sqlite"
 ALARMS_KEPT: Final = 200
@@ -28,6 +28,7 @@ CREATE TABLE IF NOT EXISTS failures (
   endpoint TEXT, at REAL, operation TEXT, error TEXT, status INTEGER, answer TEXT,
   PRIMARY KEY (endpoint, at)) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS firing ON alarms (name) WHERE cleared IS NULL;
+CREATE INDEX IF NOT EXISTS ended ON alarms (cleared) WHERE cleared IS NOT NULL;
 """
 _DROP_ALARMS: Final = f"""DELETE FROM alarms WHERE endpoint = ?1 AND cleared IS NOT NULL AND fired NOT IN (
   SELECT fired FROM alarms WHERE endpoint = ?1 ORDER BY fired DESC LIMIT {ALARMS_KEPT})"""
@@ -58,12 +59,11 @@ class FailedProbe(NamedTuple):
     """The beginning of the response, with secrets masked; empty if it is not kept."""
 
 
-class Incidents:
+class Incidents(Database):
     """Writes the file. Its methods raise :class:`sqlite3.Error`."""
 
     def __init__(self, directory: Path) -> None:
-        self._db = open_to_write(directory / FILE)
-        self._db.executescript(_SCHEMA)
+        super().__init__(directory / FILE, _SCHEMA)
 
     def add_alarm(self, incident: Incident) -> None:
         """Record that an alarm fires, unless that is known."""
@@ -75,8 +75,7 @@ class Incidents:
         self._db.execute("UPDATE alarms SET cleared = ? WHERE name = ? AND cleared IS NULL", [at, name])
 
     def add_failures(self, failures: Sequence[FailedProbe]) -> None:
-        self._db.execute("BEGIN")
-        with self._db as db:
+        with self._transaction() as db:
             db.executemany("REPLACE INTO failures VALUES (?, ?, ?, ?, ?, ?)", failures)
             db.executemany(_DROP_FAILURES, {(failure.endpoint,) for failure in failures})
 
@@ -84,9 +83,6 @@ class Incidents:
         """Delete what is older than the series, so that endpoints which were removed do not add up."""
         self._db.execute("DELETE FROM alarms WHERE cleared < ?", [oldest])
         self._db.execute("DELETE FROM failures WHERE at < ?", [oldest])
-
-    def close(self) -> None:
-        self._db.close()
 
 
 def read_incidents(directory: Path, endpoint: str | None = None, since: float = 0.0) -> list[Incident]:

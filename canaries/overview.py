@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -18,28 +19,45 @@ from canaries.sources.store import FILE, Store
 from canaries.watch.file import SecondSource
 
 CLOSE_S: Final = 3.0
+COUNT_BYTES: Final = 300
 
 
 class Overview:
-    """Stores the request counts of canaries and other sources in ``directory``. ``table`` is the endpoints' default."""
+    """Stores the request counts of canaries and other sources in ``directory``. ``table`` is the endpoints' default.
+
+    ``write`` performs each write, or puts it off; it is also given the bytes of memory that the write holds.
+    """
 
     def __init__(
-        self, directory: Path, endpoints: Iterable[Endpoint], table: str, sources: Iterable[SecondSource] = ()
+        self,
+        directory: Path,
+        endpoints: Iterable[Endpoint],
+        table: str,
+        sources: Iterable[SecondSource] = (),
+        write: Callable[[Callable[[], object], int], object] = lambda write, size: write(),
     ) -> None:
         self.phases = RecentPhases()
         self.newest: dict[str, SourceReading] = {}
-        self._labels = {one.az: Labels(one.service, _table_of(one, table), one.zone, one.az) for one in endpoints}
+        self._table = table
+        self._write = write
+        self.watch(endpoints)
         self._store = Store(directory / FILE)
         opened = {source.name: _opened(source) for source in sources}
         self.sources = tuple(opened)
         self._readers = Readers(opened)
+
+    def watch(self, endpoints: Iterable[Endpoint]) -> None:
+        """Go on with these endpoints, and forget all others."""
+        self._labels = {one.az: Labels(one.service, _table_of(one, self._table), one.zone, one.az) for one in endpoints}
+        self.phases.keep_only(self._labels)
 
     def add(self, window: Window, end_wall: float) -> None:
         """Store a window of the canaries, and ask the other sources about the same time."""
         span, counts = Span(window.begin_s, window.end_s, end_wall), Counts()
         counts.labels_max = math.inf  # the watch file limits them
         for (endpoint, op, result), count in window.results.items():
-            counts.add(self._labels[endpoint]._replace(operation=op), result, count)
+            labels = self._labels.get(endpoint) or Labels(endpoint=endpoint)  # it was removed during the window
+            counts.add(labels._replace(operation=op), result, count)
         self._keep(span.reading(CANARIES, counts))
         self._readers.ask(span)
 
@@ -54,7 +72,7 @@ class Overview:
         self._store.close()
 
     def _keep(self, reading: SourceReading) -> SourceReading:
-        self._store.add(reading)
+        self._write(partial(self._store.add, reading), COUNT_BYTES * (1 + len(reading.counts)))
         self.newest[reading.source] = reading
         return reading
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from statistics import median
 from typing import Final
 
@@ -36,6 +36,10 @@ class RecentPhases:
     def take(self, probe: Probe) -> None:
         for connection, phase, ms in phases_of(probe):
             self._times[probe.endpoint_az, connection, phase].append(ms)
+
+    def keep_only(self, endpoints: Container[str]) -> None:
+        for key in [key for key in self._times if key[0] not in endpoints]:
+            del self._times[key]
 
     def medians(self) -> dict[str, dict[str, dict[str, float]]]:
         """The median duration of each request phase in milliseconds, by endpoint, kind of connection and phase."""

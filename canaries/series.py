@@ -10,10 +10,12 @@ Age is counted in stored windows, not by the clock: one that is set a year ahead
 from __future__ import annotations
 
 import math
+import re
 import sqlite3
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -26,6 +28,7 @@ COARSE_S: Final = 300.0
 KEPT_S: Final = 35 * 86400.0
 BLOCKS_KEPT: Final = round(KEPT_S / COARSE_S)
 
+TABLES: Final = ("fine", "coarse")
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS {name} (
   end REAL NOT NULL, canary TEXT NOT NULL, zone TEXT NOT NULL, op TEXT NOT NULL,
@@ -60,14 +63,57 @@ class StoredStretch(NamedTuple):
     good: int
 
 
-class Series:
+class Database:
+    """A SQLite file that one process writes. If a full disk keeps it from being opened, each use tries again."""
+
+    def __init__(self, path: Path, schema: str) -> None:
+        self.path = path
+        self._schema = schema
+        with suppress(sqlite3.OperationalError):
+            self._db = self._open()
+
+    @cached_property
+    def _db(self) -> sqlite3.Connection:
+        return self._open()
+
+    def _open(self) -> sqlite3.Connection:
+        db = open_to_write(self.path)
+        db.executescript(self._schema)
+        return db
+
+    def _transaction(self) -> sqlite3.Connection:
+        self._db.execute("BEGIN")
+        return self._db
+
+    def _take_over(self, earlier: Path, name: str, statements: Sequence[tuple[str, str]]) -> None:
+        """Add the rows of another file, once for each ``name``. Each statement comes with the table that it reads."""
+        self._db.execute("CREATE TABLE IF NOT EXISTS taken_over (name TEXT PRIMARY KEY)")
+        if self._db.execute("SELECT 1 FROM taken_over WHERE name = ?", [name]).fetchone():
+            return
+        if select(earlier, "PRAGMA quick_check") != [("ok",)]:
+            return
+        tables = {table for (table,) in select(earlier, "SELECT name FROM sqlite_master")}
+        self._db.execute("ATTACH ? AS earlier", [str(earlier)])
+        try:
+            with self._transaction() as db:
+                db.execute("INSERT INTO main.taken_over VALUES (?)", [name])
+                for table, statement in statements:
+                    if table in tables:
+                        db.execute(statement)
+        finally:
+            self._db.execute("DETACH earlier")
+
+    def close(self) -> None:
+        """Close the file; idempotent. A write that has waited for room opens it again."""
+        if db := vars(self).pop("_db", None):
+            db.close()
+
+
+class Series(Database):
     """Stores the canaries' windows in a SQLite database of bounded size. ``wall`` returns Unix seconds."""
 
     def __init__(self, path: Path, wall: Callable[[], float] = time.time) -> None:
-        self._db = open_to_write(path)
-        for name in ("fine", "coarse"):
-            self._db.execute(SCHEMA.format(name=name))
-            self._db.execute(TIMED_SCHEMA.format(name=name))
+        super().__init__(path, ";".join(text.format(name=name) for text in (SCHEMA, TIMED_SCHEMA) for name in TABLES))
         self._wall = wall
         self._pruned = 0.0
 
@@ -89,6 +135,12 @@ class Series:
                 self._prune("fine", math.ceil(FINE_S / (window.end_s - window.begin_s)))
                 self._prune("coarse", BLOCKS_KEPT)
 
+    @property
+    def oldest(self) -> float:
+        """A time before all its windows, in Unix seconds."""
+        ((end,),) = self._db.execute("SELECT coalesce(min(end), 0) FROM coarse")
+        return float(end) - FINE_S
+
     def _prune(self, name: str, windows: int) -> None:
         keep_newest(self._db, name, windows)
         self._db.execute(f"DELETE FROM {name}_within WHERE end < (SELECT min(end) FROM {name})")
@@ -99,7 +151,10 @@ class Series:
         What is too old to be kept window by window comes as longer ones.
         """
         fine, now = max(start, self._wall() - FINE_S), block_of(self._wall())
-        return [*self._windows("coarse", start, fine, COARSE_S), *self._windows("fine", fine, now, length_s)]
+        try:
+            return [*self._windows("coarse", start, fine, COARSE_S), *self._windows("fine", fine, now, length_s)]
+        except sqlite3.OperationalError:
+            return []  # on a full disk, alarms begin without their past
 
     def _windows(self, name: str, start: float, end: float, length_s: float) -> list[Window]:
         windows: dict[float, Window] = {}
@@ -115,13 +170,18 @@ class Series:
             timed.put((canary, zone, op), sent, good)
         return list(windows.values())
 
-    def close(self) -> None:
-        """Close the file; idempotent."""
-        self._db.close()
+    def take_over(self, earlier: Path, name: str) -> None:
+        """Add the windows of another series, unless those of this ``name`` have been added."""
+        statements = []
+        for table in TABLES:
+            for source, statement in ((table, ADD), (f"{table}_within", ADD_TIMED)):
+                statements.append((source, selecting(statement.format(name=table), f"* FROM earlier.{source}")))
+        self._take_over(earlier, name, statements)
 
-    def _transaction(self) -> sqlite3.Connection:
-        self._db.execute("BEGIN")
-        return self._db
+
+def selecting(insert: str, rows: str) -> str:
+    """An INSERT with a SELECT in the place of its VALUES."""
+    return re.sub(r"VALUES \(.*?\)", f"SELECT {rows} WHERE true", insert)
 
 
 def slow(cell: Timed) -> float | None:
@@ -150,9 +210,17 @@ def open_to_write(path: Path) -> sqlite3.Connection:
 
 
 def copy_database(source: Path, target: Path) -> None:
-    """Copy a database, including its write-ahead log; skip a damaged one."""
-    with suppress(sqlite3.Error), closing(_open_to_read(source)) as old, closing(sqlite3.connect(target)) as new:
-        old.backup(new)
+    """Copy a database, including its write-ahead log; skip a damaged one.
+
+    Raises :class:`sqlite3.OperationalError` if the disk is full.
+    """
+    try:
+        with closing(_open_to_read(source)) as old, closing(sqlite3.connect(target)) as new:
+            old.backup(new)
+    except sqlite3.OperationalError:
+        raise
+    except sqlite3.Error:
+        return
 
 
 def _open_to_read(path: Path) -> sqlite3.Connection:

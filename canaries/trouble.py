@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from canaries.config import Endpoint
@@ -47,6 +47,11 @@ class Trouble:
         if result_of(probe.outcome, probe.status, probe.error) in REFUSALS:
             self.refused += 1
             self.refusals[az] = (probe.error or f"HTTP {probe.status}")[:80]
+
+    def keep_only(self, endpoints: Collection[str]) -> None:
+        for name in self._asked_s.keys() - endpoints:
+            for known in (self.refusals, self.errors, self._asked_s, self._answered_s):
+                known.pop(name, None)
 
     def silent(self, each: str, begin_s: float) -> dict[str, str]:
         """A message for each silent endpoint. Time before ``begin_s`` (boot clock) does not count."""

@@ -11,7 +11,6 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Collection
 from contextlib import closing
-from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
@@ -54,10 +53,6 @@ class DailyUptime:
     """The probe counts of some endpoints by UTC day. After the first time, only the newest periods are read."""
 
     def __init__(self, series: Path) -> None:
-        self.last_good: dict[str, float] = {}
-        """By endpoint, the end of the last period with a right answer."""
-        self.window_s = 0.0
-        """How often the series gets new counts."""
         self._series = series
         self._settled: dict[str, dict[int, Count]] = {}
         self._settled_until = 0.0
@@ -78,8 +73,6 @@ class DailyUptime:
             known = set()
         with scratch_database() as db:
             _attach(db, self._series)
-            ends = db.execute("SELECT DISTINCT end FROM series.fine ORDER BY end DESC LIMIT 3").fetchall()
-            self.window_s = min((later - end for (later,), (end,) in pairwise(ends)), default=COARSE_S)
             settled = self._read(db, names - known, oldest, until)
             settled |= self._read(db, known, max(oldest, self._settled_until), until)
             self._recent = self._read(db, names, until, block_of(now))
@@ -89,7 +82,6 @@ class DailyUptime:
                     settled[name][day].sent += count.sent
                     settled[name][day].good += count.good
         self._settled, self._settled_until = settled, until
-        self.last_good = {name: end for name, end in self.last_good.items() if name in names}
 
     def _read(
         self, db: sqlite3.Connection, names: Collection[str], begin: float, end: float
@@ -97,13 +89,11 @@ class DailyUptime:
         if not names:
             return {}
         counts: dict[str, dict[int, Count]] = {name: defaultdict(Count) for name in names}
-        query = _ROWS.format(table="coarse", columns="zone, sum(sent), sum(good), max(end * (good > 0))")
+        query = _ROWS.format(table="coarse", columns="zone, sum(sent), sum(good)")
         # Day by day, so that SQLite has little to sort.
         for day in range(int(begin // DAY_S), int(end // DAY_S) + 1):
             period = {"begin": max(begin, day * DAY_S), "end": min(end, (day + 1) * DAY_S)}
             rows = db.execute(f"{query} GROUP BY zone", {**period, "canary": CANARY, "names": json.dumps(list(names))})
-            for name, sent, good, last_good in rows:
+            for name, sent, good in rows:
                 counts[name][day] = Count(sent, good)
-                if last_good:
-                    self.last_good[name] = last_good
         return counts

@@ -15,6 +15,8 @@ from reports.phrases import shortened, span
 SILENT: Final = "blackstart-canaries-silent"
 SOURCE_SILENT: Final = "blackstart-source-silent-"
 CRASHED: Final = "blackstart-rule-crashed"
+DISK_FULL: Final = "blackstart-disk-full"
+FILE_REFUSED: Final = "blackstart-watch-file-refused"
 SILENCE_MIN_S: Final = 15.0
 MISSED: Final = 3
 """Rounds of a canary, or windows of a source, that may be missing in a row."""
@@ -55,7 +57,8 @@ class Silence:
 
 class Watchdog:
     """Fires alarms when a canary or data source falls silent, or a rule crashes. ``grace_s`` is how long a probe may
-    take to be recorded; ``each`` is what ``zones`` are called."""
+    take to be recorded; ``each`` is what ``zones`` are called. The alarms named in ``reported`` are switched by
+    :meth:`report`."""
 
     def __init__(
         self,
@@ -67,6 +70,7 @@ class Watchdog:
         window_s: float,
         grace_s: float,
         sources: Iterable[str] = (),
+        reported: Iterable[str] = (),
     ) -> None:
         self._each = each
         limit_s = max(SILENCE_MIN_S, MISSED * interval_s + grace_s)
@@ -77,7 +81,12 @@ class Watchdog:
         }
         self._crashed = SwitchedAlarm(Rule(CRASHED, None, 0.0))
         self._ticked_s: float | None = None
-        self.alarms = (self._canaries.alarm, *(silence.alarm for silence in self._sources.values()), self._crashed)
+        self._reported = {name: SwitchedAlarm(Rule(name, None, 0.0)) for name in reported}
+        silences = [silence.alarm for silence in (self._canaries, *self._sources.values())]
+        self.alarms = (*silences, self._crashed, *self._reported.values())
+
+    def report(self, name: str, on: bool, now_s: float, why: str) -> list[AlarmChange]:
+        return self._reported[name].switch(on, now_s, why)
 
     def probed(self, canary: str, zone: str) -> None:
         """Reset the silence timers of a canary and a zone after a probe, good or bad, arrived in time to be counted."""

@@ -15,7 +15,7 @@ from canaries.dashboard.budgets import budget_row
 from canaries.dashboard.words import DAY_S, HOUR_S
 from canaries.incidents import read_failures, read_incidents
 from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
-from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, _budget
+from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budget_of
 from canaries.rules.objective import DEFAULT, Objective
 from canaries.series import COARSE_S, FINE_S, KEPT_S
 from canaries.uptime import copy_endpoint, scratch_database
@@ -86,5 +86,5 @@ def _own_budgets(
         account = WindowTotals()
         for end, _, sent, share in slices(db, objective, 0.0):
             account.add(end, Totals(watched[end], (1 - share) * watched[end], sent, (1 - share) * sent))
-        budgets.append(_budget(objective, name, account, now, {}, ()))
+        budgets.append(budget_of(objective, name, account, now, {}, ()))
     return budgets

@@ -11,9 +11,9 @@ import threading
 import time
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
 from canaries.availability import Cell, Count, Place, Window
@@ -78,7 +78,6 @@ class Meter:
         operations: Iterable[str] = OPERATIONS,
         steps: Mapping[str, Iterable[str]] | None = None,
     ) -> None:
-        self.steps = steps or {}
         self._operations = tuple(operations)
         self._certificates: dict[str, float] = {}
         self.budgets: Sequence[ErrorBudget] = ()
@@ -92,10 +91,22 @@ class Meter:
         self._newest: dict[str, float] = {}
         self._window: Window | None = None
         self._alarms: tuple[AlarmSeen, ...] = ()
-        endpoints = tuple(endpoints)
-        for canary in canaries:
-            for az in endpoints:
-                self._place(canary, az)
+        self._canaries = tuple(canaries)
+        self.watch(endpoints, steps or {})
+
+    def watch(self, endpoints: Iterable[str], steps: Mapping[str, Iterable[str]]) -> None:
+        """Begin the series of these endpoints, and end those of all others."""
+        wanted = dict.fromkeys(endpoints)
+        with self._lock:
+            self.steps = steps
+            self._places = {place for place in self._places if place[1] in wanted}
+            self._certificates = {az: expires for az, expires in self._certificates.items() if az in wanted}
+            _keep_only(self._probes, 1, wanted)
+            _keep_only(self._times, 0, wanted)
+            _keep_only(self._phases, 0, wanted)
+            for canary in self._canaries:
+                for az in wanted:
+                    self._place(canary, az)
 
     def take(self, probe: Probe) -> None:
         with self._lock:
@@ -240,6 +251,12 @@ class Meter:
             for cell in self._probes:
                 count = timed.cells.get(cell) or Count()
                 yield MetricSample({**_cell(cell), "within": limit_label(limit_ms)}, count.good)
+
+
+def _keep_only(series: dict[Any, Any], position: int, endpoints: Container[str]) -> None:
+    """Delete the series whose key has another endpoint at this position."""
+    for key in [key for key in series if key[position] not in endpoints]:
+        del series[key]
 
 
 def _cell(cell: Cell) -> dict[str, str]:

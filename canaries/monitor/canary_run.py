@@ -6,12 +6,12 @@ It has the layout of a game day's, so the same tools read it. Its size is bounde
 from __future__ import annotations
 
 import shutil
-import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -23,10 +23,13 @@ from blackstart.errors import InputError
 from canaries.alarms import ZONE
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
+from canaries.monitor.backlog import DISK_ERRORS, Backlog
 from canaries.series import copy_database
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
+from reports.rundir.events import times_of
+from reports.rundir.layout import replace_file
 from reports.rundir.tail import Tail
 
 KEEP_BYTES = 16 << 20
@@ -37,10 +40,10 @@ NEEDED = {
     "notify": {"receiver", "result", "notices"},
 }
 """Events that are reloaded after a restart, and their required fields."""
-REMEMBERED_BYTES = 4 << 20
+REMEMBERED_BYTES = 64 << 20
 """How much of the event log is read back after a restart."""
-EVENTS_BYTES = REMEMBERED_BYTES // 2
-"""The event log is rotated at this size; one old file is kept."""
+EVENTS_BYTES = 2 << 20
+"""The event log is rotated at this size, or at twice that of what still holds; one old file is kept."""
 
 
 class Companion(Protocol):
@@ -105,7 +108,10 @@ class CanaryRun:
         """Whether the directory records tables that these canaries created and that still exist."""
         self.fresh = False
         """Whether the directory was just created."""
+        self.warnings: list[str] = []
         self.run = self._directory(out)
+        self.backlog = Backlog(self.run.path)
+        self._standing_bytes = 0
         self._lock = ExitStack()
         self._lock_directory()
         self._events = remember(self.run.events)
@@ -113,23 +119,32 @@ class CanaryRun:
         self.first = self.fresh and self._before is None
         """Whether it is fresh and has no predecessor from before a reboot."""
         if self.fresh and self._before is not None:
-            self._inherit(self._before)
             self._events = [self._take_over(event) for event in unfinished(remember(self._before.events))]
         self.firing: set[str] = set()
         """Alarms that were firing when the previous canaries ended."""
         for event in self.remembered("alarm"):
             (self.firing.add if event["state"] == "fired" else self.firing.discard)(event["name"])
-        self._writing = threading.Lock()
         self.listener: EventListener | None = None
+        self.update_plan(watched.plan)
         self.emit("run", state="begin", playbook="canaries", cluster=watched.id, again=again)
 
     def emit(self, event: str, **fields: Any) -> None:
         """Append to the event log; thread-safe."""
-        with self._writing:
-            self._rotate()
-            written = self.log.append(event, **fields)
+        written = {**times_of(self.run.start_boot_s), "event": event, **fields}
+        self.backlog.write(partial(self._log, written))
         if self.listener is not None:
             self.listener.hear(written)
+
+    def update_plan(self, plan: Plan) -> None:
+        """Record what is watched now."""
+
+        def update() -> None:
+            stored = self.run.read_plan()
+            current = msgspec.structs.replace(stored, title=plan.title, extra=stored.extra | plan.extra)
+            if current != stored:
+                _store_plan(self.run, current)
+
+        self.backlog.write(update)
 
     def judged(self) -> None:
         """Send the listener a heartbeat. Alarm evaluation calls this several times a second."""
@@ -145,6 +160,7 @@ class CanaryRun:
         if self.listener is not None:
             self.listener.close()
         self.emit("run", state="end", ended=ended, reason="")
+        self.backlog.catch_up(at_once=True)
         self.log.close()
         self._lock.close()
 
@@ -166,22 +182,28 @@ class CanaryRun:
             except Exception:
                 continue  # not ours, or damaged: a new one does no harm
         path = (out / f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}{suffix}").resolve()
+        is_new = not path.exists()
         try:
-            (path / "canaries").mkdir(parents=True, exist_ok=True)
-        except OSError as error:
-            raise InputError(
-                f"cannot make {path}: {error.strerror}", hint="Choose another place with --out."
-            ) from error
-        run = RunDir(path, boot_s())
-        plan = self.watched.plan
-        run.write_plan(
-            msgspec.structs.replace(
-                plan,
-                started=datetime.now(UTC).isoformat(timespec="seconds"),
-                start_boot_s=run.start_boot_s,
-                extra={**plan.extra, "boot_id": host_boot_id()},
-            )
-        )
+            return self._create(path)
+        except DISK_ERRORS as error:
+            if is_new:
+                shutil.rmtree(path, ignore_errors=True)
+            problem = f"cannot make {path}: {getattr(error, 'strerror', error)}"
+            if self._before is None:
+                raise InputError(problem, hint="Choose another place with --out.") from error
+        effect = "the live page has the clock from before the reboot; make room, and restart the canaries"
+        self.warnings.append(f"{problem}. Alarms go on in {self._before.path}, but {effect}")
+        return self._before
+
+    def _create(self, path: Path) -> RunDir:
+        run, plan = RunDir(path, boot_s()), self.watched.plan
+        run.canaries.mkdir(parents=True, exist_ok=True)
+        if self._before is not None and self._before.path != path:
+            _inherit(self._before, run)
+        started = datetime.now(UTC).isoformat(timespec="seconds")
+        extra = {**plan.extra, "boot_id": host_boot_id()}
+        # Last, since a directory with a plan takes the place of its predecessor.
+        _store_plan(run, msgspec.structs.replace(plan, started=started, start_boot_s=run.start_boot_s, extra=extra))
         self.fresh = True
         return run
 
@@ -197,29 +219,40 @@ class CanaryRun:
         except OSError as error:
             raise InputError(f"cannot lock {self.run.path}: {error.strerror}", hint="Use another --out.") from error
 
+    def _log(self, event: dict[str, Any]) -> None:
+        self._rotate()
+        self.log.write(event)
+
     def _rotate(self) -> None:
         """Rotate a full log, carrying over the current state so that readers need no other file."""
         path = self.run.events
-        if not path.exists() or path.stat().st_size < EVENTS_BYTES:
+        if not path.exists() or path.stat().st_size < max(EVENTS_BYTES, 2 * self._standing_bytes):
             return
         draft = path.with_suffix(".new")
-        draft.write_bytes(msgspec.json.Encoder().encode_lines(standing(read_events(path)[0])))
+        self._standing_bytes = draft.write_bytes(msgspec.json.Encoder().encode_lines(standing(read_events(path)[0])))
         shutil.copyfile(path, path.with_suffix(".1.jsonl"))  # a crash must not find the log missing
         draft.replace(path)
         self.log.close()
         self.log = EventLog(path, self.run.start_boot_s)
 
-    def _inherit(self, before: RunDir) -> None:
-        """Carry the monthly error budget and the list of tables to remove across a reboot."""
-        for database in before.canaries.glob("*.sqlite"):
-            copy_database(database, self.run.canaries / database.name)
-        with suppress(FileNotFoundError):
-            shutil.copy(before.canaries / "endpoints.json", self.run.canaries)
-
     def _take_over(self, event: dict[str, Any]) -> dict[str, Any]:
         """Copy an event from an earlier directory, keeping its wall-clock time."""
-        told = {key: value for key, value in event.items() if key not in ("event", "t", "boot", "wall")}
-        return self.log.append(event["event"], wall_s=event["wall"], **told)
+        copy = event | times_of(self.run.start_boot_s, wall_s=event["wall"])
+        self.backlog.write(partial(self._log, copy))
+        return copy
+
+
+def _store_plan(run: RunDir, plan: Plan) -> None:
+    """Synced, since a directory without its plan is not continued."""
+    replace_file(run.plan, msgspec.json.format(msgspec.json.encode(plan)) + b"\n", sync=True)
+
+
+def _inherit(before: RunDir, run: RunDir) -> None:
+    """Carry history, waiting notifications and the list of tables to remove across a reboot."""
+    for database in before.canaries.glob("*.sqlite"):
+        copy_database(database, run.canaries / database.name)
+    with suppress(FileNotFoundError):
+        shutil.copy(before.canaries / "endpoints.json", run.canaries)
 
 
 def remember(path: Path) -> list[dict[str, Any]]:
@@ -243,9 +276,9 @@ def unfinished(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     on: dict[str, list[dict[str, Any]]] = {}
     for event in events:
         if event["event"] == "alarm":
-            on.pop(event["name"], None)
+            held = [earlier for earlier in on.pop(event["name"], ()) if earlier.get("held")]
             if event["state"] == "fired":
-                on[event["name"]] = [event]
+                on[event["name"]] = [*held[:1], event]
         for notice in event.get("notices", ()):
             if notice["alarm"] in on:
                 on[notice["alarm"]].append({**event, "notices": [notice]})
@@ -260,7 +293,9 @@ def standing(events: list[dict[str, Any]]) -> list[dict[str, Any]]:
         if kind not in ("alarm", "notify", "note"):
             last[kind, event.get("group") or event.get("node") or event.get("name")] = event
     for event in unfinished(event for event in events if event.get("event") in NEEDED):
-        last[event["event"], *(str(event.get(key)) for key in ("name", "receiver", "result", "notices"))] = event
+        last[event["event"], *(str(event.get(key)) for key in ("name", "held", "receiver", "result", "notices"))] = (
+            event
+        )
     return sorted((event for event in last.values() if event.get("state") != "healed"), key=lambda event: event["t"])
 
 

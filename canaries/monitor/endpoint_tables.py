@@ -7,7 +7,6 @@ like an outage.
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -27,6 +26,7 @@ from loadgen.table import NOT_DYNAMODB, Admin, TableFailed, await_table, describ
 from loadgen.translate import API, body_of
 from reports.phrases import span
 from reports.rundir import Probe
+from reports.rundir.layout import replace_file
 
 TAG: Final = "blackstart:made-by"
 TABLE_LIMIT_S: Final = 60.0
@@ -58,6 +58,8 @@ class KnownEndpoint(msgspec.Struct):
     lacks: tuple[OpName, ...] = ()
     denied: tuple[OpName, ...] = ()
     """Those of ``lacks`` that the credentials are not allowed to use."""
+    url: str = ""
+    """Earlier releases did not record it."""
 
 
 class EndpointTables:
@@ -82,8 +84,7 @@ class EndpointTables:
         self._run = canary_run
         self._credentials = canary_run.watched.credentials
         self._file = canary_run.run.canaries / "endpoints.json"
-        self._writing = threading.Lock()
-        self._known = {name: KnownEndpoint() for name in self.endpoints} | self._stored()
+        self._known = self._still_true(self._stored())
         self._pool = ThreadPoolExecutor(TOGETHER, thread_name_prefix="endpoints")
         self._again: dict[str, tuple[float, Future[None]]] = {}
         self._renew_at = time.monotonic() + RENEW_EVERY_S
@@ -101,7 +102,8 @@ class EndpointTables:
             if self._run.first or not isinstance(error, TableFailed):
                 raise _for_users(name, error)
             self._note(f"endpoint {name} does not answer: {error}")
-        for name, known in self._known.items():
+        for name in self.endpoints:
+            known = self._known[name]
             if absent := [API[op] for op in known.lacks if op not in known.denied]:
                 self._note(f"endpoint {name} lacks {', '.join(absent)}: not tried there")
         databases = [
@@ -260,6 +262,18 @@ class EndpointTables:
         self._emit("note", text=text)
         self.say(text)
 
+    def _still_true(self, stored: dict[str, KnownEndpoint]) -> dict[str, KnownEndpoint]:
+        """Forget what was known of a name that has another URL now: the table there is not ours to delete."""
+        watched = self._run.watched
+        is_unedited = watched.plan.extra.get("fingerprint") == watched.id
+        for name, endpoint in self.endpoints.items():
+            known = stored.setdefault(name, KnownEndpoint())
+            if is_unedited and not known.url:
+                known.url = endpoint.url
+            if known.url != endpoint.url:
+                stored[name] = KnownEndpoint(url=endpoint.url)
+        return stored
+
     def _stored(self) -> dict[str, KnownEndpoint]:
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, KnownEndpoint])
@@ -267,10 +281,7 @@ class EndpointTables:
             return {}
 
     def _store(self) -> None:
-        with self._writing:
-            draft = self._file.with_suffix(".new")
-            draft.write_bytes(msgspec.json.encode(self._known))
-            draft.replace(self._file)
+        self._run.backlog.write(lambda: replace_file(self._file, msgspec.json.encode(self._known)))
 
 
 def _advice(answer: dict[str, Any]) -> str | None:

@@ -9,6 +9,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from blackstart.errors import InputError
 from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
 from canaries.monitor.canary_run import MonitorTarget
@@ -72,33 +74,38 @@ def endpoints_watched(
                 say(f"endpoint {endpoint.az} is reached through the proxy {proxy.address.url}")
         except ValueError as error:
             raise InputError(str(error)) from None
-    given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
-    names = [endpoint.az for endpoint in endpoints]
-    name = named(EACH, names)
-    if len(names) > NAMED_MAX and any(endpoint.steps for endpoint in endpoints):
-        name = f"{EACH}s {shortened(names, NAMED_MAX)}"
-    if watch_file:
-        given.append("watch")  # it counts by other rules, so it gets a directory of its own
+    plan = plan_of(endpoints, watch_file)
+    name = _name_of(endpoints)
     return MonitorTarget(
-        id=f"endpoints-{hashlib.sha256(' '.join(given).encode()).hexdigest()[:8]}",
+        id=plan.extra["fingerprint"],
         name=name,
         each=EACH,
         canaries=(CANARY,),
         endpoints=tuple(endpoints),
         credentials=keys.credentials() if keys else Credentials("", "", ""),
         launcher=on_this_host,
-        plan=Plan(
-            playbook="canaries",
-            title=f"Canaries at {name}",
-            tags=["canaries"],
-            region=keys.region if keys else "",
-            checks=[],
-            extra={
-                "each": EACH,
-                "endpoints": names,
-                "watched": name,
-                "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
-            },
-        ),
+        plan=msgspec.structs.replace(plan, region=keys.region if keys else "", extra=plan.extra | {"watched": name}),
         companion=partial(EndpointTables, keys=keys, keep=keep_table, say=say, operations=operations),
     )
+
+
+def plan_of(endpoints: Sequence[Endpoint], watch_file: str | None) -> Plan:
+    """The part of a run's plan that follows the endpoints."""
+    given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
+    if watch_file:
+        given.append("watch")  # it counts by other rules, so it gets a directory of its own
+    extra = {
+        "each": EACH,
+        "endpoints": [endpoint.az for endpoint in endpoints],
+        "fingerprint": f"endpoints-{hashlib.sha256(' '.join(given).encode()).hexdigest()[:8]}",
+        "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
+    }
+    title = f"Canaries at {_name_of(endpoints)}"
+    return Plan(playbook="canaries", title=title, tags=["canaries"], checks=[], extra=extra)
+
+
+def _name_of(endpoints: Sequence[Endpoint]) -> str:
+    names = [endpoint.az for endpoint in endpoints]
+    if len(names) > NAMED_MAX and any(endpoint.steps for endpoint in endpoints):
+        return f"{EACH}s {shortened(names, NAMED_MAX)}"
+    return named(EACH, names)

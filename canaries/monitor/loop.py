@@ -1,14 +1,13 @@
-"""The monitoring loop and final summary of ``blackstart canaries``."""
+"""The monitoring loop of ``blackstart canaries``."""
 
 from __future__ import annotations
 
-import json
+import math
 import signal
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 from rich.console import Console, Group, RenderableType
@@ -16,12 +15,15 @@ from rich.live import Live
 from rich.text import Text
 
 from blackstart._shared.documents.units import format_duration
-from canaries.alarm_board import AlarmBoard, alarm_of, own_alarm_of
-from canaries.alarms import REGIONAL, AlarmChange, RefusalRule, Rule
+from canaries.alarm_board import AlarmBoard
+from canaries.alarms import AlarmChange
 from canaries.availability import Window
+from canaries.catalog import Catalog, Entry
 from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.incidents import Incidents, read_incidents
 from canaries.metrics.meter import AlarmSeen, Meter
+from canaries.monitor.announcer import Announcer
 from canaries.monitor.canary_run import CanaryRun, Companion, wall_of
 from canaries.monitor.display import (
     LONG_S,
@@ -32,17 +34,20 @@ from canaries.monitor.display import (
     phases_table,
     picture,
     refusal_lines,
-    shown,
     source_line,
 )
+from canaries.monitor.excuses import Excuses, planned_periods
+from canaries.monitor.publisher import Publisher
+from canaries.monitor.silences import read_silences
+from canaries.monitor.watchlist import Watchlist
 from canaries.overview import Overview
 from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.series import Series
-from canaries.services.conditions import ConditionRule
 from canaries.trouble import Trouble, denial_of, reads_only_mark
-from canaries.watchdog import Watchdog
-from reports.phrases import latency, percent
+from canaries.watchdog import DISK_FULL, FILE_REFUSED, Watchdog
+from reports.phrases import shortened
+from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 
 LOOK_S = 0.25
@@ -50,10 +55,18 @@ DRAW_S = 1.0
 BUDGETS_S = 290.0
 """The interval for logging error budgets: once per five-minute window."""
 CHANGES_MAX = 1000
+REVIEW_S = 1.0
+"""The interval for reading silences and faults, and for publishing."""
+CELL_BYTES, PROBE_BYTES = 600, 32
+"""The memory of a window."""
+NOTHING_MORE = Watchlist()
 
 
 class CanaryWatch:
-    """The canaries' monitor: reads probe results, evaluates alarms, and stores and displays availability."""
+    """The canaries' monitor: reads probe results, evaluates alarms, and stores and displays availability.
+
+    ``faults_of`` gives the names of the active faults of a target file's system.
+    """
 
     def __init__(
         self,
@@ -63,12 +76,11 @@ class CanaryWatch:
         series: Series,
         window_s: float,
         threshold: float,
-        rules: Sequence[Rule] = (),
+        watchlist: Watchlist = NOTHING_MORE,
         probing: Probing = GAME_DAY,
         overview: Overview | None = None,
-        warnings: Sequence[str] = (),
-        limits_ms: Sequence[float] = (),
         console: Console | None = None,
+        faults_of: Callable[[Path], Sequence[str]] = lambda targets: (),
     ) -> None:
         self.fleet = fleet
         self.companion = companion
@@ -76,76 +88,125 @@ class CanaryWatch:
         self.series = series
         self.overview = overview
         self.operations = probing.operations
+        self.console = console or Console(stderr=True)
         self.budgets: list[ErrorBudget] = []
-        self._budgets_at = 0.0
-        zones = [endpoint.az for endpoint in fleet.endpoints]
+        self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
+        self.warnings: list[str] = []
+        self.probes = 0
+        self.good = 0
+        self.trouble = Trouble()
         self.read_only = [endpoint.az for endpoint in fleet.endpoints if endpoint.is_read_only(self.operations)]
-        self.watchdog = Watchdog(
-            fleet.zones,
-            zones,
-            each=canary_run.watched.each,
-            interval_s=fleet.interval_s,
-            window_s=window_s,
-            grace_s=fleet.grace_s,
-            sources=overview.sources if overview else (),
+        self.meter = Meter(fleet.zones, (), probing.operations)
+        self.meter.read_only = self.read_only
+        self._window_s = window_s
+        self._threshold = threshold
+        self._excusing = probing.excusing
+        self._faults_of = faults_of
+        self._budgets_at = self._review_at = 0.0
+        self._silent: dict[str, str] = {}
+        self._shown: Window | None = None
+        self._incidents = Incidents(canary_run.run.canaries)
+        self._excuses = Excuses()
+        self._publisher = Publisher(canary_run, self._incidents, self.note)
+        self._announcer = Announcer(
+            canary_run, self._incidents, self._excuses, self.trouble, self._print, lambda: wall_of(boot_s())
         )
-        self.board = AlarmBoard(
-            zones,
-            boot_s(),
-            window_s=window_s,
-            grace_s=fleet.grace_s,
-            threshold=threshold,
-            each=canary_run.watched.each,
-            rules=rules,
-            excusing=probing.excusing,
-            early=True,
-            watchdog=self.watchdog,
-            judged=self._keep,
-            services=[endpoint for endpoint in fleet.endpoints if endpoint.steps],
-            limits_ms=limits_ms,
-        )
-        sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in fleet.endpoints}
-        dead = never_firing(rules, ProbeSchedule(sent, fleet.interval_s, window_s))
+        dead = self._adopt(watchlist, None)
         # Resume the alarm state of earlier canaries in this directory, ignoring stale windows.
         now_s, wall_s = boot_s(), time.time()
         recent = series.since(wall_s - self.board.look_back_s, window_s)
         self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
-        self.console = console or Console(stderr=True)
-        self._clear_unresumed(dead)
-        self.warnings = self._begin(dead, warnings)
-        self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
-        self.probes = 0
-        self.good = 0
-        self.trouble = Trouble()
-        self._silent: dict[str, str] = {}
-        self._alone = len(self.board.zones) == 1 and not rules
-        self.meter = Meter(
-            fleet.zones, self.board.zones, probing.operations, {az: sent[az] for az in self.board.services}
+        self._announcer.resume(read_incidents(canary_run.run.canaries, since=math.inf))
+        self._begin(canary_run.firing, dead, resumed=not canary_run.first)
+
+    def reload(self, watchlist: Watchlist) -> None:
+        """Go on with the fleet's present endpoints. Alarms whose rules are the same keep their state."""
+        firing = set(self.board.firing())
+        self._begin(firing, self._adopt(watchlist, self.board), resumed=True)
+
+    def refuse_reload(self, why: str) -> None:
+        self.note(f"the watch file is refused, and the earlier one stays in force: {why}")
+        # Receivers do not get the reason, which may quote the file.
+        told = "an edit of the watch file is not in force; the canaries' log says why"
+        self._announce(self.watchdog.report(FILE_REFUSED, True, boot_s(), told))
+
+    def note(self, text: str) -> None:
+        self.canary_run.emit("note", text=text)
+        self._print(text, "yellow")
+
+    def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> Mapping[str, str]:
+        """Set up the alarms for the fleet's endpoints. Returns why some can never fire, by their names."""
+        fleet, each = self.fleet, self.canary_run.watched.each
+        entries = {one.az: Entry(name=one.az, url=one.url, interval_s=fleet.interval_s) for one in fleet.endpoints}
+        entries |= {entry.name: entry for entry in watchlist.entries}
+        intervals_s = [entry.interval_s for entry in entries.values()] or [fleet.interval_s]
+        self.watchlist = watchlist
+        self.watchdog = Watchdog(
+            fleet.zones,
+            entries,
+            each=each,
+            interval_s=max(intervals_s),
+            window_s=self._window_s,
+            grace_s=fleet.grace_s,
+            sources=self.overview.sources if self.overview else (),
+            reported=(DISK_FULL, FILE_REFUSED),
         )
-        self.meter.read_only = self.read_only
-        self._shown: Window | None = None
+        self.board: AlarmBoard = AlarmBoard(
+            entries,
+            boot_s(),
+            window_s=self._window_s,
+            grace_s=fleet.grace_s,
+            threshold=self._threshold,
+            each=each,
+            rules=[*watchlist.latency_rules, *watchlist.rules],
+            excusing=self._excusing,
+            early=True,
+            watchdog=self.watchdog,
+            judged=self._keep,
+            services=[endpoint for endpoint in fleet.endpoints if endpoint.steps],
+            limits_ms=watchlist.limits_ms,
+            disabled=watchlist.disabled,
+            earlier=earlier,
+        )
+        sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in fleet.endpoints}
+        self.meter.watch(self.board.zones, {az: sent[az] for az in self.board.services})
+        self.trouble.keep_only(entries)
+        self._silent = {name: text for name, text in self._silent.items() if name in entries}
+        self._excuses.watch(entries)
+        self._announcer.watch(self.board)
+        self._publisher.watch(watchlist.status_page)
+        self._review_at = 0.0
+        if self.overview is not None:
+            self.overview.watch(fleet.endpoints)
+        return never_firing(watchlist.rules, ProbeSchedule(sent, min(intervals_s), self._window_s))
 
-    def _clear_unresumed(self, dead: Mapping[str, str]) -> None:
-        """Clear the alarms of earlier canaries that nothing else would ever clear."""
-        for name in sorted(self.canary_run.firing - set(self.board.firing())):
-            why = "its rule can never fire" if name in dead else "its rule has gone"
-            self.canary_run.emit("alarm", name=name, state="cleared", why=why)
-            self.console.print(f"{clock()} alarm {name} cleared: {why}", style="green", highlight=False)
-
-    def _begin(self, dead: Mapping[str, str], others: Sequence[str]) -> list[str]:
-        """Record the start, and warn of what these canaries cannot see; returns the warnings."""
-        endpoints = self.fleet.endpoints
-        warnings = [*(denial_of(one, self.operations) for one in endpoints if one.denied), *dead.values(), *others]
-        limits = {"warnings": warnings, "never_firing": list(dead), "read_only": self.read_only}
-        standalone = {"each": self.board.each, "resumed": not self.canary_run.first}
+    def _begin(self, fired: set[str], dead: Mapping[str, str], *, resumed: bool) -> None:
+        """Clear the alarms that had ``fired`` and are gone, record the new ones, and warn of what they cannot see."""
+        for name in sorted(fired - set(self.board.firing())):
+            why = "its rule can never fire" if name in dead else "its endpoint or its rule has gone"
+            self._announcer.withdraw(name, why)
+        self._announce(self.watchdog.report(FILE_REFUSED, False, boot_s(), "the watch file is in force"))
+        known = set(self.warnings)
+        denials = [denial_of(endpoint, self.operations) for endpoint in self.fleet.endpoints if endpoint.denied]
+        self.warnings = [*denials, *dead.values(), *self.watchlist.warnings, *self.canary_run.warnings]
+        limits = {"warnings": self.warnings, "never_firing": list(dead), "read_only": self.read_only}
+        standalone = {"each": self.board.each, "resumed": resumed}
         self.canary_run.emit("canaries", state="begin", **self.board.described(), **standalone, **limits)
-        for text in warnings:
-            self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
-        return warnings
+        for text in self.warnings:
+            if text not in known:
+                self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
 
-    def until(self, end_s: float | None, why_gone: Callable[[], str | None] = lambda: None) -> None:
-        """Monitor until ``end_s`` on the boot clock, or Ctrl-C. Raises ``CanaryFailed`` if a canary exits or the
-        cluster is removed: canaries on this machine would outlive it and report an outage."""
+    def until(
+        self,
+        end_s: float | None,
+        why_gone: Callable[[], str | None] = lambda: None,
+        attend: Callable[[], None] = lambda: None,
+    ) -> None:
+        """Monitor until ``end_s`` on the boot clock, or Ctrl-C. Raises ``CanaryFailed`` if a canary exits for good
+        or the cluster is removed: canaries on this machine would outlive it and report an outage.
+
+        ``attend`` is called several times a second, and may reload.
+        """
         # A script's background jobs start with SIGINT ignored.
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -162,6 +223,7 @@ class CanaryWatch:
                 time.sleep(LOOK_S)
                 if gone := why_gone():
                     raise CanaryFailed(gone)
+                attend()
                 self.look()
                 if live is not None and boot_s() >= draw_at:
                     draw_at = boot_s() + DRAW_S
@@ -172,8 +234,7 @@ class CanaryWatch:
             pass
         except Exception as error:
             if not why_gone():
-                with suppress(OSError):  # a full disk must not hide the first error
-                    self._announce(self.watchdog.ended(boot_s(), f"the canaries have stopped: {error}"))
+                self._announce(self.watchdog.ended(boot_s(), f"the canaries have stopped: {error}"))
             raise
         finally:
             if live is not None:
@@ -183,20 +244,21 @@ class CanaryWatch:
         """Process the probes recorded since the last call."""
         now_s = boot_s()  # first: a pause after reading must not close a window whose probes are still unread
         probes = self.fleet.probes()
+        is_review = now_s >= self._review_at
+        if is_review:
+            self._review_at = now_s + REVIEW_S
+            self._update_excuses(wall_of(now_s))
+        booted = wall_of(0.0)
         for probe in probes:
-            self.probes += 1
-            self.good += probe.good
-            self.board.take(probe)
-            self.meter.take(probe)
-            self.trouble.take(probe)
-            if self.overview is not None:
-                self.overview.phases.take(probe)
+            if probe.endpoint_az in self._excuses.entries:  # else a reload has just removed it
+                self._take(probe, booted + probe.boot)
         self.canary_run.judged()
         self.companion.look(probes)
         self._say_who_is_silent()
         self._hear_canaries(now_s)
         self._announce(self.board.tick(now_s))
-        alarms = [AlarmSeen(alarm.rule.name, alarm.rule.zone, alarm.firing) for alarm in self.board.alarms]
+        if is_review:
+            self._review(now_s)
         if self.board.last is not self._shown and self.board.last is not None:
             self._shown = self.board.last
             self._say(line(self._shown, self.board, self.read_only))
@@ -209,7 +271,42 @@ class CanaryWatch:
             if reading.requests.total:
                 self.watchdog.read(reading.source)
         self.meter.budgets = self.budgets
+        paged = self._announcer.firing.keys() - self._announcer.held
+        alarms = [AlarmSeen(alarm.rule.name, alarm.rule.zone, alarm.rule.name in paged) for alarm in self.board.alarms]
         self.meter.show(self.board.last, alarms, self.overview.newest.values() if self.overview else ())
+
+    def _take(self, probe: Probe, sent: float) -> None:
+        self.probes += 1
+        self.good += probe.good
+        self.board.take(probe, counts=not self._excuses.is_in_maintenance(probe.endpoint_az, sent))
+        self.meter.take(probe)
+        self.trouble.take(probe)
+        if self.overview is not None:
+            self.overview.phases.take(probe)
+        if not probe.good:
+            self._excuses.take_failure(probe.endpoint_az, sent)
+        self._publisher.take(probe, sent)
+
+    def _update_excuses(self, now: float) -> None:
+        before = self._excuses.quiet
+        by_hand = read_silences(self.canary_run.run.path.parent)
+        self._excuses.update([*planned_periods(self.watchlist, now), *by_hand], now)
+        if begun := self._excuses.quiet - before:
+            self.note(f"maintenance or a silence begins for {shortened(sorted(begun))}")
+        if ended := before - self._excuses.quiet:
+            self.note(f"maintenance or a silence ends for {shortened(sorted(ended))}")
+        for targets in {entry.targets for entry in self.watchlist.entries if entry.targets}:
+            self._excuses.take_faults(targets, self._faults_of(Path(targets)), now)
+
+    def _review(self, now_s: float) -> None:
+        backlog, why = self.canary_run.backlog, "the canaries record again"
+        backlog.catch_up()
+        if backlog.problem:
+            why = f"nothing is recorded in {self.canary_run.run.path.parent}: {backlog.problem}; probes and pages go on"
+        self._announce(self.watchdog.report(DISK_FULL, bool(backlog.problem), now_s, why))
+        self._announcer.review()
+        catalog = Catalog(endpoints=tuple(self._excuses.entries.values()), quiet=tuple(self._excuses.periods))
+        self._publisher.publish(catalog, list(self._announcer.firing.values()), wall_of(now_s))
 
     def _hear_canaries(self, now_s: float) -> None:
         """Take the conditions and notes that they have recorded."""
@@ -217,8 +314,7 @@ class CanaryWatch:
             if event["event"] == "condition":
                 self._announce(self.board.conditions.report(event["endpoint"], event["kind"], event["why"], now_s))
             else:
-                self.canary_run.emit("note", text=event["text"])
-                self.console.print(f"{clock()} {event['text']}", style="yellow", markup=False, soft_wrap=True)
+                self.note(event["text"])
         self.fleet.events.clear()
 
     def finish(self) -> None:
@@ -226,7 +322,11 @@ class CanaryWatch:
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
-        self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
+        self._read_budgets()
+
+    def close(self) -> None:
+        self._publisher.close()
+        self.canary_run.backlog.write(self._incidents.close)
 
     def budget_lines(self) -> list[str]:
         listed = most_spent(self.budgets, ROWS_MAX)
@@ -238,32 +338,7 @@ class CanaryWatch:
     def _announce(self, changes: Iterable[AlarmChange]) -> None:
         for change in changes:
             self.changes.append(change)
-            why = self._why(change)
-            self.canary_run.emit("alarm", **self._told(change) | ({"why": why} if why else {}))
-            text = f"{clock()} alarm {change.name} {change.state}{': ' if why else ''}{why}"
-            style = "bold red" if change.state == "fired" else "green"
-            self.console.print(text, style=style, highlight=False, markup=False, soft_wrap=True)
-
-    def _why(self, change: AlarmChange) -> str:
-        """The reason for a change in the user's words, if its availability would not say enough."""
-        share = next(reversed(change.shares), None)
-        if change.rule.within_ms is not None and share is not None:
-            return f"{percent(share)} of the requests were answered within {latency(change.rule.within_ms)}"
-        is_outage = change.state == "fired" and not isinstance(change.rule, ConditionRule)
-        error = self.trouble.errors.get(change.zone) if change.zone in self.board.services else None
-        if is_outage and error:
-            return f"{change.why or f'availability {shown(share)}'}; the last error: {error}"
-        return change.why
-
-    def _told(self, change: AlarmChange) -> dict[str, object]:
-        own = self.board.own or change.rule.annotations
-        told = own_alarm_of(change) if own else alarm_of(change, self.board.threshold)
-        if isinstance(change.rule, RefusalRule):
-            error = self.trouble.refusals.get(change.zone or "", "an error")
-            told["why"] = f"probes are refused with {error}" if change.state == "fired" else "probes are not refused"
-        if self._alone and change.name == REGIONAL:
-            told["duplicate"] = True  # of the only endpoint's own alarm
-        return told
+            self._announcer.announce(change)
 
     def _say_who_is_silent(self) -> None:
         before, self._silent = self._silent, self.trouble.silent(self.board.each, self.board.windows.begin_s)
@@ -274,12 +349,18 @@ class CanaryWatch:
         if not window.sent and boot_s() - window.end_s > self.board.windows.length_s + self.board.grace_s:
             return  # the machine slept: there may be a week of these
         if whole:
-            self.series.add(window, wall_of(window.end_s))
+            size = CELL_BYTES * (1 + len(window.cells)) + PROBE_BYTES * window.sent
+            self.canary_run.backlog.write(partial(self.series.add, window, wall_of(window.end_s)), size)
+            self.canary_run.backlog.attempt(lambda: self._incidents.forget_before(self.series.oldest))
         if self.overview is not None:
             self.overview.add(window, wall_of(window.end_s))
 
+    def _read_budgets(self) -> None:
+        stored = budgets(self.canary_run.run.path, read_only=self.read_only)
+        self.budgets = [one for one in stored if one.az is None or one.left is None or one.az in self._excuses.entries]
+
     def _account(self) -> None:
-        self.budgets = budgets(self.canary_run.run.path, read_only=self.read_only)
+        self._read_budgets()
         if boot_s() >= self._budgets_at and any(budget.left is not None for budget in self.budgets):
             self._budgets_at = boot_s() + BUDGETS_S
             for text in self.budget_lines():
@@ -288,7 +369,10 @@ class CanaryWatch:
     def _say(self, text: str) -> None:
         """Print a log line, unless the live display is in use."""
         if not self.console.is_interactive:
-            self.console.print(f"{clock()} {text}", highlight=False, markup=False, soft_wrap=True)
+            self._print(text, "")
+
+    def _print(self, text: str, style: str) -> None:
+        self.console.print(f"{clock()} {text}", style=style, highlight=False, markup=False, soft_wrap=True)
 
     def _picture(self) -> RenderableType:
         readings = self.overview.newest.values() if self.overview else ()
@@ -304,30 +388,3 @@ class CanaryWatch:
 def clock() -> str:
     """The local time as HH:MM:SS, for log lines."""
     return time.strftime("%H:%M:%S")
-
-
-def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overview, as_json: bool) -> None:
-    share = watch.good / watch.probes if watch.probes else None
-    cpu: Mapping[str, float] = {az: end["cpu_s"] for az, end in sorted(fleet.finished.items())}
-    if as_json:
-        changes = [{"name": c.name, "state": c.state, "az": c.zone} for c in watch.changes]
-        result = {"schema": 1, "run": str(run), "probes": watch.probes, "good": watch.good, "availability": share}
-        more: dict[str, object] = {
-            "phases_ms": overview.phases.medians(),
-            "budgets": [asdict(budget) for budget in watch.budgets],
-        }
-        more |= {"warnings": watch.warnings, "read_only": watch.read_only}
-        print(json.dumps({**result, "alarms": changes, "refused": watch.trouble.refused, "cpu_s": cpu, **more}))
-        return
-    if medians := overview.phases.medians():
-        watch.console.print(phases_table(medians))
-    for text in watch.budget_lines():
-        watch.console.print(text, highlight=False, markup=False, soft_wrap=True)
-    errors = [(name, error) for name, error in sorted(watch.trouble.errors.items()) if name in watch.board.services]
-    for name, error in errors[:ROWS_MAX]:
-        watch.console.print(f"endpoint {name}: the last error: {error}", highlight=False, markup=False, soft_wrap=True)
-    said = f"{shown(share)} good"
-    if refused := watch.trouble.refused:
-        refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))
-        said = f"{refused} refused or throttled ({refusals}), availability {shown(share)}"
-    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; every one is recorded in {run}")

@@ -11,10 +11,10 @@ from typing import Final
 from blackstart.client import BadClient
 from blackstart.errors import Deviation, InputError
 from canaries.services.ledger import DIRECTORY, Ledger
-from canaries.services.orders import ClientOrders, JourneyOrders, Page, Service, ServiceOrders
+from canaries.services.orders import ClientOrders, JourneyOrders, Port, Service, ServiceOrders, Writing
 from canaries.services.probing import Failure
 from canaries.services.store import Store
-from canaries.services.writer import store_of
+from canaries.services.writer import prove, store_of
 from reports.phrases import counted
 
 PATIENCE_S: Final = 30.0
@@ -25,35 +25,32 @@ class Writers:
 
     def __init__(self, services: Sequence[Service], out: Path, say: Callable[[str], object]) -> None:
         self._ledgers = out.absolute() / DIRECTORY
-        self._writing = [service for service in services if not isinstance(service, Page)]
+        self._writing = [service for service in services if isinstance(service, Writing)]
+        self.writes = {one.name: one.what for one in services if not isinstance(one, Port) and one.what}
+        """What each endpoint gets, in words."""
         self._say = say
         self.orders = ServiceOrders(tuple(services), str(self._ledgers)) if services else None
 
     def require_consent(self, *, allowed: bool) -> None:
         """Raise :class:`InputError` if canaries would write without being allowed to."""
-        if self._writing and not allowed:
-            places = "".join(f"\n  {orders.name}: {orders.what}" for orders in self._writing)
+        if self.writes and not allowed:
+            places = "".join(f"\n  {name}: {what}" for name, what in self.writes.items())
             raise InputError(f"these canaries would write:{places}", hint="If they may, add --allow-writes.")
 
     def prepare(self) -> None:
         """Say where canaries will write, and try each that is new or has changed. Later, a failure is an outage."""
+        for name, what in self.writes.items():
+            self._say(f"endpoint {name} gets {what}")
         for orders in self._writing:
-            self._say(f"endpoint {orders.name} gets {orders.what}")
             with self._opened(orders) as (store, ledger):
                 if store.blind_spots:
                     self._say(f"endpoint {orders.name}: {store.blind_spots}")
-                if ledger.facts.proved == store.fingerprint:
-                    continue
                 try:
-                    store.prove()
+                    has_changed = prove(store, ledger)
                 except Failure as failure:
                     raise InputError(f"endpoint {orders.name} cannot be watched: {failure}") from None
-                if ledger.writes():
+                if has_changed:
                     self._say(f"the journey of {orders.name} has changed, so its earlier writes are no longer checked")
-                for write in ledger.writes():
-                    ledger.stop_judging(write)
-                ledger.facts.proved = store.fingerprint
-                ledger.save_facts()
 
     def say_what_stays(self) -> None:
         for orders in self._journeys():

@@ -80,7 +80,7 @@ def budgets(
         books = _books(series, text, series.stat().st_ino, now // 86400)
         books.catch_up(now)
         return [
-            _budget(objective, az, accounts.get(az, WindowTotals()), now, books.first, read_only)
+            budget_of(objective, az, accounts.get(az, WindowTotals()), now, books.first, read_only)
             for objective, accounts in books.accounts
             for az in _places(objective, [az for az in accounts if az is not None])
         ]
@@ -132,7 +132,7 @@ def _places(objective: Objective, seen: Sequence[str]) -> Sequence[str | None]:
     return (named or sorted(seen)) if objective.by or len(named) == 1 else [None]
 
 
-def _budget(
+def budget_of(
     objective: Objective,
     az: str | None,
     account: WindowTotals,

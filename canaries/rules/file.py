@@ -234,6 +234,7 @@ class RulesFile(Strict):
     version: Literal[1] = Field(description="of this format")
     objectives: list[Objective] = Field(default=[], max_length=OBJECTIVES_MAX)
     rules: list[AlertRule] = Field(default=[], min_length=1, max_length=RULES_MAX)
+    disable: list[str] = Field(default=[], description="built-in alarms to turn off: names, or patterns such as cfa-*")
     tests: list[Case] = Field(default=[], description="for `blackstart alarms test`")
 
     @property

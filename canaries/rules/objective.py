@@ -37,16 +37,19 @@ def _start(value: Any) -> str:
     raise ValueError(f"'{value}' is not understood: write 2024-01-01 00:00:00, and the zone in 'timeZone'")
 
 
-def _zone(name: str) -> tzinfo:
+def zone_named(name: str) -> tzinfo:
     return UTC if name == "UTC" else ZoneInfo(name)  # UTC also where the machine has no list of zones
 
 
 def _zone_name(name: str) -> str:
     try:
-        _zone(name)
+        zone_named(name)
     except (ZoneInfoNotFoundError, ValueError, OSError):
         raise ValueError(f"this machine knows no time zone '{name}': write UTC or one like Europe/Berlin") from None
     return name
+
+
+TimeZone = Annotated[str, AfterValidator(_zone_name)]
 
 
 class Calendar(Strict):
@@ -55,13 +58,11 @@ class Calendar(Strict):
     start_time: Annotated[str, BeforeValidator(_start)] = Field(
         default="2024-01-01 00:00:00", alias="startTime", description="when any one period began; this was a Monday"
     )
-    time_zone: Annotated[str, AfterValidator(_zone_name)] = Field(
-        default="UTC", alias="timeZone", description="such as Europe/Berlin"
-    )
+    time_zone: TimeZone = Field(default="UTC", alias="timeZone", description="such as Europe/Berlin")
 
     @property
     def start(self) -> datetime:
-        return datetime.fromisoformat(self.start_time).replace(tzinfo=_zone(self.time_zone))
+        return datetime.fromisoformat(self.start_time).replace(tzinfo=zone_named(self.time_zone))
 
 
 class TimeWindow(Strict):

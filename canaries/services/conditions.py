@@ -63,6 +63,9 @@ class Conditions:
     def alarms(self) -> tuple[SwitchedAlarm, ...]:
         return tuple(self._alarms.values())
 
+    def take_over(self, earlier: Conditions) -> None:
+        self._whys = {key: why for key, why in earlier._whys.items() if key in self._alarms}
+
     def report(self, endpoint: str, kind: Kind, why: str, now_s: float) -> list[AlarmChange]:
         """Take a canary's word that a condition holds, or with an empty ``why`` that it does not."""
         alarm = self._alarms.get((endpoint, kind))
@@ -70,6 +73,6 @@ class Conditions:
             return []
         changes = []
         before, self._whys[endpoint, kind] = self._whys.get((endpoint, kind)), why
-        if kind == "data-lost" and before and why:  # receivers hear of an alarm only when it fires
+        if kind == "data-lost" and before and why not in ("", before):  # receivers hear of an alarm only when it fires
             changes += alarm.switch(False, now_s, "it fires again, for more data")
         return changes + alarm.switch(bool(why), now_s, why or CLEARED[kind])

@@ -13,19 +13,23 @@ import sys
 import threading
 import time
 import traceback
+from collections import defaultdict
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, nullcontext
+from contextlib import ExitStack, nullcontext, suppress
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
 from blackstart._shared.open_files import raise_open_files_limit
 from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
 from canaries.owner import OwnerWatch
-from canaries.services.orders import Page, ServiceOrders
+from canaries.services.admission import Admission
+from canaries.services.orders import Page, Port, ServiceOrders
 from canaries.services.page import PageCanary
+from canaries.services.port import probe_port
 from canaries.services.probing import Recorder
-from canaries.services.writer import WritingCanary, store_of
 from loadgen.arrivals import Arrivals, evenly
 from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
 from reports.rundir.clock import boot_s
@@ -38,34 +42,51 @@ TUNED = "BLACKSTART_ALLOCATOR_TUNED"
 """Marks the second start. The tunables cannot: glibc removes them for a program that has capabilities."""
 
 
-def rounds_of(
-    config: CanaryConfig, recorder: Recorder, stopping: threading.Event, closing: ExitStack
-) -> list[Callable[[], None]]:
+class Round(NamedTuple):
+    play: Callable[[], None]
+    interval_s: float
+    limit_s: float
+
+
+def rounds_of(config: CanaryConfig, recorder: Recorder, stopping: threading.Event, closing: ExitStack) -> list[Round]:
     orders = msgspec.json.decode(Path(config.credentials_file).read_bytes(), type=ServiceOrders)
     endpoints = {endpoint.az: endpoint for endpoint in config.endpoints}
-    limit_s = config.limit_s
     rounds = []
     for service in orders.services:
         endpoint = endpoints[service.name]
+        limit_s = endpoint.limit_s or config.limit_s
         if isinstance(service, Page):
-            rounds.append(PageCanary(service, endpoint, recorder, limit_s).round)
+            probe = PageCanary(service, endpoint, recorder, limit_s).round
+        elif isinstance(service, Port):
+            probe = partial(probe_port, service, endpoint, recorder, limit_s)
         else:
-            store, ledger = closing.enter_context(store_of(service, Path(orders.ledgers), limit_s))
-            rounds.append(WritingCanary(service, endpoint, store, ledger, recorder, stopping, limit_s).round)
+            writer = Admission(service, endpoint, Path(orders.ledgers), recorder, stopping, limit_s)
+            closing.callback(writer.close)
+            probe = writer.round
+        rounds.append(Round(probe, endpoint.interval_s or config.interval_s, limit_s))
     return rounds
 
 
-def play(rounds: Sequence[Callable[[], None]], config: CanaryConfig, stopping: threading.Event) -> None:
-    """Begin each round once in every interval, until ``stopping`` is set; then wait for those that have begun."""
-    began_s, rate = boot_s(), len(rounds) / config.interval_s
+def play(rounds: Sequence[Round], stopping: threading.Event) -> None:
+    """Begin each round once in each of its intervals, until ``stopping`` is set; then wait for those in flight."""
+    by_interval = defaultdict(list)
+    for one in rounds:
+        by_interval[one.interval_s].append(one)
+    began_s = boot_s()
+    Loop([_lane(alike, interval_s, began_s) for interval_s, alike in by_interval.items()], began_s, stopping).run()
+
+
+def _lane(rounds: Sequence[Round], interval_s: float, began_s: float) -> Lane:
+    rate = len(rounds) / interval_s
+    # Turns follow the boot clock. If each start began with the first, frequent reloads would starve the last.
+    first = math.floor(began_s * rate)
 
     def step(due_s: float, skipped: int) -> None:
-        rounds[round((due_s - began_s) * rate) % len(rounds)]()
+        rounds[(first + round((due_s - began_s) * rate)) % len(rounds)].play()
 
     # Enough even if all services hang. Threads are started only when they are needed.
-    users_max = len(rounds) * (math.ceil(PROBES_A_ROUND * config.limit_s / config.interval_s) + 2)
-    lane = Lane(Arrivals(evenly(rate), config.interval_s), lambda: nullcontext(step), 1, users_max)
-    Loop([lane], began_s, stopping).run()
+    users_max = sum(math.ceil(PROBES_A_ROUND * one.limit_s / interval_s) + 2 for one in rounds)
+    return Lane(Arrivals(evenly(rate), interval_s), lambda: nullcontext(step), 1, users_max)
 
 
 def heed(config: CanaryConfig, stopping: threading.Event) -> None:
@@ -73,7 +94,8 @@ def heed(config: CanaryConfig, stopping: threading.Event) -> None:
     owner = OwnerWatch(config)
     while not stopping.wait(owner.pause_s):
         if farewell := owner.farewell():
-            print(f"canary: {farewell}", file=sys.stderr)
+            with suppress(OSError):  # its log may be on a full disk
+                print(f"canary: {farewell}", file=sys.stderr)
             stopping.set()
 
 
@@ -99,7 +121,7 @@ def main() -> int:
         with ExitStack() as closing:
             rounds = rounds_of(config, recorder, stopping, closing)
             recorder.event("ready", pid=os.getpid(), az=config.az)
-            play(rounds, config, stopping)
+            play(rounds, stopping)
     except Exception:  # a canary whose probes leave no record must not go on
         traceback.print_exc()
         return EXIT_FAILED

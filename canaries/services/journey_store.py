@@ -13,7 +13,7 @@ from typing import Any, Final
 from blackstart.client import Invocation
 from canaries.services.ledger import Ledger, Write
 from canaries.services.orders import JourneyOrders
-from canaries.services.probing import Failure, IdUnknown, Outcome, SessionExpired
+from canaries.services.probing import Failure, IdUnknown, Outcome, SessionExpired, excerpt
 from canaries.services.store import Listing, Store
 from loadgen.custom.recorder import UNANSWERED, Orders
 from loadgen.journey import visitor
@@ -49,6 +49,9 @@ class _User:
         """Whether a request of the journey's write that may change something has been answered."""
         self.answer: Answer | None = None
         """The latest to a read, or to the request that acknowledges a write."""
+        self.text = ""
+        """Of the latest answer, unless that was to a login."""
+        self._quoted = [*file.journey.write, file.journey.read, *file.journey.delete]
         self._finding = file.journey.parts_of_write().finding
         self.site = Site(self._orders)
         self._host = orders.host
@@ -64,6 +67,7 @@ class _User:
 
     def _hear(self, request: Request, answer: Answer) -> None:
         self.status = answer.status
+        self.text = answer.text if any(request is quoted for quoted in self._quoted) else ""
         if not any(request is finding for finding in self._finding):
             self.answer = answer
         self.has_written |= any(request is changing for changing in self._changing)
@@ -231,7 +235,11 @@ class JourneyStore(Store):
                 raise Failure("fail", f"{missing} was not captured") from None
             except Failed as error:
                 kind = _FAILURES.get(type(error), Failure)
-                raise kind(_outcome_of(error, user), str(error), user.status) from None
+                failure = kind(_outcome_of(error, user), str(error), user.status)
+                if failure.status >= 400 and kind is not SessionExpired:
+                    secrets = [*self._orders.variables.values(), *map(str, write.setup.values())]
+                    failure.answer = excerpt(user.text, secrets)
+                raise failure from None
             if user.answer is not None:
                 self._usual.note(function, write.value, user.answer)
             return result

@@ -20,7 +20,7 @@ import msgspec
 from blackstart._shared.locks import locked
 
 DIRECTORY = ".canary-writes"
-"""Beside the run directories: a ledger must outlast a change of the other endpoints, which begins a new one."""
+"""Beside the run directories: a ledger must outlast a reboot, which begins a new one."""
 
 
 class Write(msgspec.Struct, kw_only=True):
@@ -75,7 +75,9 @@ class Ledger:
     """Thread-safe. Whoever changes a write or the facts saves them."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
+        # An exclusive lock needs no index file, for which a full disk would have no room.
         db.executescript("""
+            PRAGMA locking_mode=EXCLUSIVE;
             PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=100;
             CREATE TABLE IF NOT EXISTS writes (value TEXT PRIMARY KEY, json BLOB NOT NULL);
             CREATE TABLE IF NOT EXISTS facts (one INTEGER PRIMARY KEY, json BLOB NOT NULL);
@@ -100,6 +102,14 @@ class Ledger:
         with self.lock:
             self._db.execute("REPLACE INTO writes VALUES (?, ?)", (write.value, msgspec.json.encode(write)))
             self._writes[write.value] = write
+
+    def save_all(self) -> None:
+        """Bring the file up to date, after a change could not be saved."""
+        with self.lock, self._db:
+            self._db.execute("BEGIN")
+            for write in self.writes():
+                self.save(write)
+            self.save_facts()
 
     def stop_judging(self, write: Write) -> None:
         """From now on it does not count if a write is missing."""

@@ -19,6 +19,19 @@ class Page(msgspec.Struct, frozen=True, kw_only=True, tag=True):
     wanted_headers: dict[str, str] = {}
     certificate_s: float | None = None
     """How long its certificate must still be valid; None for the default."""
+    sent_body: str | None = None
+    secrets: tuple[str, ...] = ()
+    """To be masked in its answers."""
+    what: str = ""
+    """What it writes where, in words; empty if it only reads."""
+
+
+class Port(msgspec.Struct, frozen=True, kw_only=True, tag=True):
+    """A TCP port that must accept connections."""
+
+    name: str
+    host: str
+    port: int
 
 
 class Writing(msgspec.Struct, frozen=True, kw_only=True):
@@ -49,7 +62,7 @@ class ClientOrders(Writing, frozen=True, kw_only=True, tag=True):
     password: str | None = None
 
 
-Service = Page | JourneyOrders | ClientOrders
+Service = Page | Port | JourneyOrders | ClientOrders
 
 
 class ServiceOrders(msgspec.Struct, frozen=True):

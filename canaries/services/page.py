@@ -18,11 +18,14 @@ from blackstart._shared.web.network import Deadline, connect_tcp
 from blackstart._shared.web.timing import Stopwatch
 from canaries.config import Endpoint
 from canaries.services.orders import Page
-from canaries.services.probing import Failure, Recorder
+from canaries.services.probing import Failure, Recorder, excerpt, network_failures
 from loadgen.address import Address, proxy_for
 from reports.phrases import moment
 
 REDIRECTS: Final = (301, 302, 303, 307, 308)
+KEEPING_METHOD: Final = (307, 308)
+LOGIN: Final = re.compile(r"log.?in|sign.?in|oauth|/auth\b|/tokens?\b|/sessions?\b|passw|client_secret", re.IGNORECASE)
+"""In the path or the body of a request."""
 REDIRECTS_MAX: Final = 10
 CERTIFICATE_S: Final = 14 * 86400.0
 LIFETIME_SHARE: Final = 0.2
@@ -41,6 +44,31 @@ def origin_of(url: str) -> Address:
     return Address.parse(f"{parts.scheme}://{parts.netloc}")
 
 
+def _cookies_of(response: Response) -> dict[str, str]:
+    """Their attributes do not matter, since a probe is short and stays at one host."""
+    cookies = {}
+    for header in response.headers.get_all("Set-Cookie", []):
+        name, _, value = header.partition(";")[0].partition("=")
+        cookies[name.strip()] = value.strip()
+    return cookies
+
+
+def _with_cookies(headers: Mapping[str, str], cookies: Mapping[str, str]) -> Mapping[str, str]:
+    pairs = [f"{name}={value}" for name, value in cookies.items() if value]
+    if not pairs:
+        return headers
+    given = [value for name, value in headers.items() if name.lower() == "cookie"]
+    return {**headers, "Cookie": "; ".join(pairs + given)}
+
+
+def _beginning_of(response: Response) -> str:
+    # httpcore raises RuntimeError for a body that has been read, and was empty.
+    with suppress(OSError, RuntimeError):
+        if not response.beginning:
+            next(response.pieces(), None)
+    return response.decode(response.beginning)
+
+
 class PageCanary:
     """``limit_s`` covers a whole probe, with its redirects."""
 
@@ -56,27 +84,24 @@ class PageCanary:
         stopwatch = Stopwatch()
         with suppress(Failure), self._recorder.probe(self._endpoint, "request") as fields:
             fields["phases_ms"] = stopwatch.phases_ms
-            try:
+            with network_failures(self._limit_s):
                 self._visit(stopwatch, fields)
-            except TimeoutError:
-                raise Failure("unknown", f"no answer within {self._limit_s:g} s") from None
-            except ssl.SSLCertVerificationError as error:
-                raise Failure("fail", f"its certificate is refused: {error.verify_message}") from None
-            except OSError as error:
-                raise Failure("fail", error.strerror or str(error)) from None
 
     def _visit(self, stopwatch: Stopwatch, fields: dict[str, Any]) -> None:
         def connect(host: str, port: int, timeout_s: float) -> socket.socket:
             return connect_tcp(host, port, timeout_s, stopwatch.lap)
 
         page, deadline = self._page, Deadline(self._limit_s)
-        url = page.url
+        url, method = page.url, page.method
+        body = None if page.sent_body is None else page.sent_body.encode()
+        cookies: dict[str, str] = {}
         for _ in range(REDIRECTS_MAX + 1):
             with exchange(
                 url,
                 timeout_s=deadline.left_s(),
-                method=page.method,
-                headers=page.headers,
+                method=method,
+                headers=_with_cookies(page.headers, cookies),
+                body=body,
                 connect=connect,
                 tls=tls_context(page.ca_file) if urlsplit(url).scheme == "https" else None,
                 use_proxy=self._use_proxy,
@@ -86,10 +111,13 @@ class PageCanary:
                 if response.certificate and "certificate_expires" not in fields:
                     fields["certificate_expires"] = self._check_certificate(response.certificate)
                 if response.status in page.statuses or response.status not in REDIRECTS:
-                    self._check(response)
+                    self._judge(response, url, cookies)
                     stopwatch.lap("answer")
                     return
                 url = self._follow(url, response)
+                cookies.update(_cookies_of(response))
+                if response.status not in KEEPING_METHOD and method != "HEAD":
+                    method, body = "GET", None
         raise Failure("wrong", f"more than {REDIRECTS_MAX} redirects", fields["status"])
 
     def _follow(self, url: str, response: Response) -> str:
@@ -106,6 +134,14 @@ class PageCanary:
             advice = "watch that URL, or expect the status"
             raise Failure("wrong", f"HTTP {status} to {there.url[:80]}, which is not followed: {advice}", status)
         return following
+
+    def _judge(self, response: Response, url: str, cookies: Mapping[str, str]) -> None:
+        try:
+            self._check(response)
+        except Failure as failure:
+            if not LOGIN.search(f"{urlsplit(url).path} {self._page.sent_body}"):
+                failure.answer = excerpt(_beginning_of(response), [*self._page.secrets, *cookies.values()])
+            raise
 
     def _check(self, response: Response) -> None:
         page, status = self._page, response.status

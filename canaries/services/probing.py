@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import re
+import ssl
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
+from blackstart._shared.credentials import redacted
 from canaries.config import CANARY, Endpoint
 from canaries.services.conditions import Kind
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe, ProbeLog, ProbeOp
 
 Outcome = Literal["fail", "unknown", "wrong"]
+EXCERPT_BYTES: Final = 200
+_SEARCHED: Final = 8192
+"""Secrets are masked before an answer is cut, since half of one would not be recognized."""
+_TOKEN: Final = re.compile(r"[\w+=-]{20,}")
 
 
 class Failure(Exception):
@@ -22,6 +29,8 @@ class Failure(Exception):
         super().__init__(message)
         self.outcome = outcome
         self.status = status
+        self.answer = ""
+        """See :func:`excerpt`. It is no part of the message, which reaches receivers."""
 
 
 class SessionExpired(Failure):
@@ -30,6 +39,26 @@ class SessionExpired(Failure):
 
 class IdUnknown(Failure):
     """The service has acknowledged a write, but the request that looks up its id has failed."""
+
+
+def excerpt(answer: str, secrets: Iterable[str]) -> str:
+    """The beginning of an answer, without these secrets and without whatever looks like one."""
+    text = redacted(answer[:_SEARCHED], secrets)
+    text = _TOKEN.sub(lambda word: "***" if re.search(r"\d", word[0]) else word[0], text)
+    return text.encode(errors="replace")[:EXCERPT_BYTES].decode(errors="ignore")
+
+
+@contextmanager
+def network_failures(limit_s: float) -> Iterator[None]:
+    """Turn the errors of a connection into a :class:`Failure`."""
+    try:
+        yield
+    except TimeoutError:
+        raise Failure("unknown", f"no answer within {limit_s:g} s") from None
+    except ssl.SSLCertVerificationError as error:
+        raise Failure("fail", f"its certificate is refused: {error.verify_message}") from None
+    except OSError as error:
+        raise Failure("fail", error.strerror or str(error)) from None
 
 
 class Recorder:
@@ -51,6 +80,8 @@ class Recorder:
             yield fields
         except Failure as failure:
             fields.update(outcome=failure.outcome, error=str(failure), status=failure.status)
+            if failure.answer:
+                fields["answer"] = failure.answer
             self._record(endpoint, began_s, fields)
             raise
         self._record(endpoint, began_s, fields)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sqlite3
 import threading
 import time
 from collections.abc import Iterator
@@ -42,6 +43,21 @@ def store_of(orders: JourneyOrders | ClientOrders, ledgers: Path, limit_s: float
             yield ClientStore(orders, ledger, limit_s), ledger
 
 
+def prove(store: Store, ledger: Ledger) -> bool:
+    """Try a journey or client that is new or has changed. Returns whether earlier writes are no longer checked.
+
+    Raises :class:`Failure`.
+    """
+    if ledger.facts.proved == store.fingerprint:
+        return False
+    store.prove()
+    for write in ledger.writes():
+        ledger.stop_judging(write)
+    ledger.facts.proved = store.fingerprint
+    ledger.save_facts()
+    return bool(ledger.writes())
+
+
 class WritingCanary:
     """Rounds may overlap. ``limit_s`` is how long a probe may take."""
 
@@ -66,8 +82,28 @@ class WritingCanary:
         self._rechecks = Rechecks(orders, endpoint, store, ledger, recorder, stopping)
         self._stopping = stopping
         self._random = Random(orders.name)
+        self._is_unsaved = False
 
     def round(self) -> None:
+        try:
+            if self._is_unsaved:
+                self._ledger.save_all()
+                self._is_unsaved = False
+            self._write_and_read()
+        except sqlite3.OperationalError:
+            self._is_unsaved = True
+            self._read_only()
+
+    def _read_only(self) -> None:
+        """On a full disk, a write could not be recorded for its deletion. A read still shows an outage."""
+        readable = [write for write in self._ledger.writes() if self._rechecks.must_show(write)]
+        if judged := [write for write in readable if write.ages_s]:
+            self._read(judged[-1])
+        elif readable:
+            with suppress(Failure), self._recorder.probe(self._endpoint, "read"):
+                self._store.holds(readable[-1])  # it may have been deleted
+
+    def _write_and_read(self) -> None:
         write = self._write()
         for note in self._store.take_notes():
             self._recorder.event("note", text=f"{self._endpoint.az}: {note}")

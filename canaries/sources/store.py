@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from canaries.series import BLOCKS_KEPT, COARSE_S, block_of, keep_newest, open_to_write, select
+from canaries.series import BLOCKS_KEPT, COARSE_S, Database, block_of, keep_newest, select, selecting
 from canaries.sources.counts import RESULTS, Counts, Labels, Requests, SourceReading
 
 FILE: Final = "sources.sqlite"
@@ -31,7 +31,6 @@ DELETE FROM newest;
 """
 _LABEL: Final = """
 INSERT INTO labels VALUES (NULL, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET last = max(last, excluded.last)
-RETURNING id
 """
 _WATCHED: Final = "INSERT INTO watched VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET seconds = seconds + excluded.seconds"
 _ADD: Final = "INSERT INTO requests VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET " + ", ".join(
@@ -50,22 +49,19 @@ class LabelledRequests(NamedTuple):
     requests: Requests
 
 
-class Store:
+class Store(Database):
     """Writes each data source's request counts to a SQLite database of bounded size."""
 
     def __init__(self, path: Path) -> None:
-        self.path = path
-        self._db = open_to_write(path)
-        self._db.executescript(_SCHEMA)
+        super().__init__(path, _SCHEMA)
         self._pruned = 0.0
 
     def add(self, reading: SourceReading) -> None:
         """Store one data source's request counts for one time window."""
         block = block_of(reading.end)
-        self._db.execute("BEGIN")
-        with self._db as db:
+        with self._transaction() as db:
             for labels, requests in reading.counts.items():
-                ((number,),) = db.execute(_LABEL, (block, reading.source, *labels))
+                ((number,),) = db.execute(f"{_LABEL} RETURNING id", (block, reading.source, *labels))
                 db.execute(_ADD, (block, number, *astuple(requests)))
             if reading.counts and reading.window_s > 0:
                 db.execute(_WATCHED, (block, reading.source, reading.window_s))
@@ -77,9 +73,15 @@ class Store:
                 db.execute("DELETE FROM watched WHERE end < (SELECT min(end) FROM requests)")
                 db.execute("DELETE FROM labels WHERE last < (SELECT min(end) FROM requests)")
 
-    def close(self) -> None:
-        """Close the file; idempotent."""
-        self._db.close()
+    def take_over(self, earlier: Path, name: str) -> None:
+        """Add the counts of another file, unless those of this ``name`` have been added."""
+        renumbered = f"earlier.requests JOIN earlier.labels USING (id) JOIN main.labels AS own USING ({_LABELS})"
+        statements = [
+            ("labels", selecting(_LABEL, f"NULL, last, {_LABELS} FROM earlier.labels")),
+            ("requests", selecting(_ADD, f"end, own.id, {', '.join(RESULTS)} FROM {renumbered}")),
+            ("watched", selecting(_WATCHED, "* FROM earlier.watched")),
+        ]
+        self._take_over(earlier, name, statements)
 
 
 def read_newest(path: Path) -> list[SourceReading]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 import time
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -15,9 +15,9 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from canaries.availability import Count
 from canaries.catalog import Catalog, Entry
 from canaries.incidents import Incident, read_incidents
-from canaries.series import COARSE_S, KEPT_S
+from canaries.series import KEPT_S
 from canaries.uptime import DAY_S, DAYS, DailyUptime
-from canaries.watchdog import MISSED, SILENT
+from canaries.watchdog import SILENT
 from reports.phrases import percent, shortened
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
@@ -46,13 +46,16 @@ class StatusPage:
         environment.filters.update(utc=_utc, percent=percent, shortened=shortened)
         self._template = environment.get_template("index.html.j2")
 
-    def write(self, catalog: Catalog, firing: Sequence[Incident], now: float) -> None:
-        """Replace the page with one for the Unix time ``now``. Raises :class:`OSError`."""
+    def write(self, catalog: Catalog, firing: Sequence[Incident], answering: Collection[str], now: float) -> None:
+        """Replace the page with one for the Unix time ``now``. Raises :class:`OSError`.
+
+        ``answering`` are the endpoints that have lately given a right answer.
+        """
         public = [entry for entry in catalog.endpoints if entry.public]
         titles = {entry.name: entry.title for entry in public}
         with suppress(sqlite3.Error):  # an outage must be published even without the series
             self._uptime.catch_up(set(titles), now)
-        states = self._states(public, catalog, firing, now)
+        states = self._states(public, catalog, firing, answering, now)
         groups = defaultdict(list)
         for entry in public:
             groups[entry.group].append({"title": entry.title, "state": states[entry.name], **self._days(entry, now)})
@@ -74,14 +77,18 @@ class StatusPage:
         _publish(self._directory / "index.html", page.encode(errors="replace"))
 
     def _states(
-        self, public: Sequence[Entry], catalog: Catalog, firing: Sequence[Incident], now: float
+        self,
+        public: Sequence[Entry],
+        catalog: Catalog,
+        firing: Sequence[Incident],
+        answering: Collection[str],
+        now: float,
     ) -> dict[str, str]:
         states = {entry.name: "unknown" for entry in public}
         if any(incident.name == SILENT for incident in firing):
             return states
         for entry in public:
-            patience_s = COARSE_S + self._uptime.window_s + MISSED * entry.interval_s
-            if now - self._uptime.last_good.get(entry.name, 0.0) < patience_s:
+            if entry.name in answering:
                 states[entry.name] = "operational"
         for incident in firing:
             if incident.endpoint in states:

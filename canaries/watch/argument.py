@@ -33,6 +33,8 @@ def entry_of(text: str) -> dict[str, Any] | None:
         # Before anything that could quote it.
         if re.search(r"://[^/]*:.*@", what):
             raise ValueError(f"others can see a command's arguments: give the password in {PASSWORD_VARIABLE}")
+        if scheme == "tcp":
+            return entry | {"tcp": what.removeprefix("tcp://")}
         if scheme in SHIPPED:
             return entry | {"client": scheme} | _place(what)
         if scheme not in ("http", "https"):

@@ -1,9 +1,10 @@
-"""One entry of a watch file's ``endpoints``: a DynamoDB endpoint, a URL, a journey or a client."""
+"""One entry of a watch file's ``endpoints``: a DynamoDB endpoint, a URL, a port, a journey or a client."""
 
 from __future__ import annotations
 
 import re
 from typing import Annotated, Any, Final, Literal
+from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
@@ -16,10 +17,12 @@ from loadgen.address import Address
 from loadgen.clients import SHIPPED
 
 AGES_S: Final = (60.0, 3600.0, 86400.0)
+READING: Final = ("GET", "HEAD")
 _WRITING: Final = ("host", "recheck", "expires")
 FIELDS: Final = {
     "url": ("table", "region"),
-    "http": ("method", "headers", "ca_file", "expect"),
+    "http": ("method", "headers", "body", "ca_file", "expect"),
+    "tcp": (),
     "journey": (*_WRITING, "limit"),
     "client": (*_WRITING, "settings", "password"),
 }
@@ -42,6 +45,20 @@ def _web_url(text: str) -> str:
         raise ValueError(
             "write a URL such as https://HOST/PATH, with its scheme; credentials go into a header"
         ) from None
+    return text
+
+
+def _port(text: str) -> str:
+    if not re.fullmatch(r"([\w.-]+|\[[\da-fA-F:]+\]):\d+", text, re.ASCII) or not urlsplit(f"//{text}").port:
+        raise ValueError("write HOST:PORT")
+    return text
+
+
+def _label_name(text: str) -> str:
+    if not re.fullmatch(r"[A-Za-z]\w*", text, re.ASCII):
+        raise ValueError("is not the name of a label: letters, digits and _")
+    if text in ("alertname", "watched", "az", "game_day"):
+        raise ValueError("is a label that Blackstart sets")
     return text
 
 
@@ -93,7 +110,7 @@ class Expected(Strict):
 
 
 class WatchedEndpoint(Strict):
-    """One thing to watch: exactly one of ``url``, ``http``, ``journey`` and ``client``."""
+    """One thing to watch: exactly one of ``url``, ``http``, ``tcp``, ``journey`` and ``client``."""
 
     url: Annotated[str, AfterValidator(_database_url), URL_SCHEMA] | None = Field(
         default=None, description="a DynamoDB endpoint: http://HOST:PORT or https://HOST"
@@ -101,6 +118,7 @@ class WatchedEndpoint(Strict):
     http: Annotated[str, AfterValidator(_web_url), URL_SCHEMA] | None = Field(
         default=None, description="or a URL to request"
     )
+    tcp: Annotated[str, AfterValidator(_port)] | None = Field(default=None, description="or HOST:PORT to connect to")
     journey: str | None = Field(default=None, description="or a journey file, which writes")
     client: str | None = Field(
         default=None,
@@ -108,11 +126,26 @@ class WatchedEndpoint(Strict):
         description=f"or a client, which writes: {', '.join(SHIPPED)}, FILE.py:CLASS, or the name of a plug-in",
     )
     name: Name | None = Field(default=None, description="in alarms, rules and pages; else its zone, or host and port")
+    title: str = Field(default="", max_length=100, description="for people")
+    group: str = Field(default="", max_length=100, description="its heading on pages, and the label `group`")
+    labels: dict[Annotated[str, AfterValidator(_label_name)], str] = Field(
+        default={}, max_length=20, description="of its alarms, by which receivers can choose"
+    )
+    public: bool = Field(default=False, description="whether the status page shows its title and group")
+    interval: Annotated[Seconds, Field(ge=0.1, le=600)] | None = Field(default=None, description="overrides the file's")
+    timeout: Annotated[Seconds, Field(ge=0.1, le=60)] | None = Field(default=None, description="overrides the file's")
+    latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
+        default=None, description="nine in ten answers must be as fast, or `slow-NAME` warns"
+    )
+    targets: str | None = Field(default=None, description="a target file, whose faults label its alarms `game_day`")
     az: Name | None = Field(default=None, description="its zone")
     service: Name | None = Field(default=None, description="which service it belongs to, if you watch several")
     table: Table | None = Field(default=None, description="with url: overrides the top-level table")
     region: Name | None = Field(default=None, description="with url: for which requests are signed")
-    method: Literal["GET", "HEAD"] = Field(default="GET", description="with http")
+    method: Literal["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"] = Field(
+        default="GET", description="with http; all but GET and HEAD need --allow-writes"
+    )
+    body: str | None = Field(default=None, description="with http and a method that writes: to send")
     headers: dict[HeaderName, Annotated[str, AfterValidator(_header_value)]] = Field(
         default={}, description="with http: to send, such as {Authorization: 'Bearer ${TOKEN}'}"
     )
@@ -135,7 +168,7 @@ class WatchedEndpoint(Strict):
     def is_one_thing(self) -> WatchedEndpoint:
         kinds = [kind for kind in FIELDS if getattr(self, kind) is not None]
         if len(kinds) != 1:
-            raise ValueError("give exactly one of url (for DynamoDB), http, journey and client")
+            raise ValueError("give exactly one of url (for DynamoDB), http, tcp, journey and client")
         for field in sorted(self.model_fields_set - set(FIELDS[kinds[0]])):
             if owners := [f"'{kind}'" for kind, fields in FIELDS.items() if field in fields]:
                 raise ValueError(f"'{dashed(field)}' belongs to {' and '.join(owners)}")
@@ -145,6 +178,14 @@ class WatchedEndpoint(Strict):
             raise ValueError("only an https URL has a certificate")
         if "password" in self.settings:
             raise ValueError("write 'password' beside 'settings'")
+        return self
+
+    @model_validator(mode="after")
+    def has_what_its_fields_need(self) -> WatchedEndpoint:
+        if self.body is not None and self.method in READING:
+            raise ValueError("a 'body' to send needs a method such as POST; one to look for belongs in 'expect'")
+        if self.public and not self.title:
+            raise ValueError("a public endpoint needs a 'title', since its name may be an address")
         return self
 
     @model_validator(mode="after")
@@ -162,7 +203,7 @@ class WatchedEndpoint(Strict):
     @property
     def called(self) -> str:
         """Its name in alarms."""
-        if name := self.name or self.az:
+        if name := self.name or self.az or self.tcp:
             return name
         if self.client is not None:
             return ":".join(map(str, filter(None, [self.host, self.settings.get("port")])))

@@ -22,6 +22,7 @@ from canaries.services.page import origin_of
 from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
 from canaries.watch.endpoint import URL_SCHEMA, Name, Table, WatchedEndpoint
+from canaries.watch.maintenance import PlannedPeriod
 from reports.rundir.probes import DatabaseOp
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
@@ -29,6 +30,7 @@ SOURCES_MAX: Final = 8
 ENDPOINTS_MAX: Final = 64
 """Of those that canaries write to."""
 PAGES_MAX: Final = 5000
+PERIODS_MAX: Final = 500
 
 
 def _source_url(text: str) -> str:
@@ -70,6 +72,13 @@ class SecondSource(Strict):
         return self
 
 
+class StatusSettings(Strict):
+    """A page for customers, about the endpoints that are `public`."""
+
+    directory: str = Field(min_length=1, description="into which its files are written")
+    title: str = Field(default="Status", max_length=100, description="its heading")
+
+
 class WatchFile(Strict):
     """What canaries watch. Without endpoints, that is the cluster that you started."""
 
@@ -84,6 +93,9 @@ class WatchFile(Strict):
     timeout: Seconds = Field(default=1.5, ge=0.1, le=60, description="to connect, and again to answer")
     fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="reconnect every this many rounds; 0: never")
     sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX)
+    maintenance: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these spend no budget")
+    silences: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these do")
+    status_page: StatusSettings | None = None
     _variables: dict[str, str] = PrivateAttr(default_factory=dict)
 
     @property
@@ -95,7 +107,7 @@ class WatchFile(Strict):
     @classmethod
     def endpoints_are_named_apart(cls, endpoints: list[WatchedEndpoint]) -> list[WatchedEndpoint]:
         _each_once(endpoint.called for endpoint in endpoints)
-        if sum(endpoint.http is None for endpoint in endpoints) > ENDPOINTS_MAX:
+        if sum(not (endpoint.http or endpoint.tcp) for endpoint in endpoints) > ENDPOINTS_MAX:
             raise ValueError(f"at most {ENDPOINTS_MAX} may be databases, journeys or clients")
         return endpoints
 
@@ -125,7 +137,7 @@ KIND: Final = DocumentKind(
     elsewhere={
         "endpoints.zone": "write 'az'",
         "endpoints.get": "write 'http'",
-        **{f"endpoints.{name}": "it belongs in 'expect'" for name in ("status", "body", "certificate")},
+        **{f"endpoints.{name}": "it belongs in 'expect'" for name in ("status", "certificate")},
     },
     others={"method": "a playbook", "zones": "a topology", "receivers": "a notify file", "rules": "a rules file"},
 )

@@ -7,17 +7,18 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
 
 from blackstart._shared.documents import source
 from blackstart.errors import InputError
+from canaries.catalog import Entry
 from canaries.config import Endpoint
-from canaries.services.orders import ClientOrders, JourneyOrders, Page, Service
+from canaries.services.orders import ClientOrders, JourneyOrders, Page, Port, Service
 from canaries.services.page import origin_of, tls_context
 from canaries.services.rechecks import EXPIRY_MARGIN
-from canaries.watch.endpoint import WatchedEndpoint
+from canaries.watch.endpoint import READING, WatchedEndpoint
 from loadgen.address import proxy_for, region_of
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import PASSWORD_VARIABLE, TABLE
@@ -39,6 +40,8 @@ def resolved(entry: WatchedEndpoint, variables: Mapping[str, str]) -> Resolved:
     """``variables`` were put into the entry. Raises errors with exit code 2; nothing is sent."""
     if entry.http is not None:
         return _page(entry, entry.http, variables)
+    if entry.tcp is not None:
+        return _port(entry, f"tcp://{entry.tcp}")
     if entry.journey is not None:
         return _journey(entry, Path(entry.journey), variables)
     if entry.client is not None:
@@ -46,6 +49,30 @@ def resolved(entry: WatchedEndpoint, variables: Mapping[str, str]) -> Resolved:
     url = str(entry.url)
     region = entry.region or region_of(origin_of(url).host)
     return Resolved(_endpoint(entry, url, region=region, table=entry.table or ""))
+
+
+def catalog_entry(entry: WatchedEndpoint, url: str, interval_s: float) -> Entry:
+    """``interval_s`` is the file's. Raises :class:`InputError`."""
+    targets = Path(entry.targets).expanduser().resolve() if entry.targets else None
+    if targets is not None and not targets.is_file():
+        raise InputError(f"endpoint {entry.called}: there is no target file {targets}")
+    return Entry(
+        name=entry.called,
+        url=url,
+        title=entry.title,
+        group=entry.group,
+        labels=entry.labels,
+        public=entry.public,
+        interval_s=entry.interval or interval_s,
+        latency_ms=entry.latency and entry.latency * 1000,
+        targets=str(targets or ""),
+    )
+
+
+def _port(entry: WatchedEndpoint, url: str) -> Resolved:
+    parts = urlsplit(url)
+    port = Port(name=entry.called, host=str(parts.hostname), port=parts.port or 0)
+    return Resolved(_endpoint(entry, url, steps=(("request", "connect"),)), port)
 
 
 def _endpoint(entry: WatchedEndpoint, url: str, **fields: Any) -> Endpoint:
@@ -67,6 +94,11 @@ def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Res
         raise InputError(str(error)) from None
     except OSError as error:
         raise InputError(f"endpoint {entry.called}: {ca_file} cannot be read as certificates: {error}") from None
+    shown = _shown(url, variables)
+    sent = [url, entry.body or "", *entry.headers.values()]
+    secrets = [value for value in variables.values() if any(value in text for text in sent)]
+    secrets += [value for _, value in parse_qsl(urlsplit(url).query)]
+    secrets += [value.rpartition(" ")[2] for value in entry.headers.values()]
     page = Page(
         name=entry.called,
         url=url,
@@ -77,8 +109,10 @@ def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Res
         body=entry.expect.body,
         wanted_headers=entry.expect.headers,
         certificate_s=entry.expect.certificate,
+        sent_body=entry.body,
+        secrets=tuple(secrets),
+        what="" if entry.method in READING else f"{entry.method} {shown} in every round",
     )
-    shown = _shown(url, variables)
     step = f"{entry.method} {urlsplit(shown).path or '/'}"
     return Resolved(_endpoint(entry, shown, steps=(("request", step),)), page)
 

@@ -31,7 +31,10 @@ canaries   state: begin | end; at the begin what alarms are judged by: begin_boo
            watchdog_alarms, outage_s; and what the canaries cannot see: warnings, never_firing, read_only
 window     begin_boot, end_boot, sent, region, zones: {az: availability, or null where nothing was sent}
 alarm      name, state: fired | cleared, az (or null: the region), threshold, shares: [availability of the last
-           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did
+           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did. Of
+           canaries that are left running: severity, topic, endpoint, title, labels, game_day, and held: true if
+           nobody is paged for it; it is then logged again when they are
+muted      alarms: those that were paged, and whose endpoints are now silenced or in maintenance
 alerts     of the user's Prometheus. state: begin, with rules: [{name, labels, query, for_s, interval_s}] and
            alertmanager: bool; gap, with seconds and why; end, with errors: {rule: why}, and series: {rule: {selector:
            [[from, to], ...]}}: when what a silent rule reads existed
@@ -73,6 +76,14 @@ _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(Event).decode
 
 
+def times_of(start_boot_s: float, boot_s: float | None = None, wall_s: float | None = None) -> dict[str, float]:
+    """The three times with which an event begins. By default it happens now."""
+    now = boot_ns() / 1e9
+    boot = now if boot_s is None else boot_s
+    wall = time.time() - (now - boot) if wall_s is None else wall_s
+    return {"t": round(boot - start_boot_s, 6), "boot": round(boot, 6), "wall": round(wall, 6)}
+
+
 class EventLog:
     """Appends events; each is one ``write`` in append mode, so threads and processes may share the file.
 
@@ -84,26 +95,25 @@ class EventLog:
         self.path = Path(path)
         self.start_boot_s = start_boot_s
         self._fd = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
+        self._unended = False
         size = os.fstat(self._fd).st_size
         if size and os.pread(self._fd, 1, size - 1) != b"\n":
-            os.write(self._fd, b"\n")  # a predecessor was killed in the middle of a line
+            self._unended = True  # a predecessor was killed in the middle of a line
 
     def append(self, event: str, *, boot_s: float | None = None, wall_s: float | None = None, **fields: Any) -> Event:
         """Write one event that happened now, or at ``boot_s`` on the boot clock.
 
         A simulated run gives ``wall_s``, too, so that nothing of this machine's clocks is in its events.
         """
-        now = boot_ns() / 1e9
-        boot = now if boot_s is None else boot_s
-        line: Event = {
-            "t": round(boot - self.start_boot_s, 6),
-            "boot": round(boot, 6),
-            "wall": round(time.time() - (now - boot) if wall_s is None else wall_s, 6),
-            "event": event,
-            **fields,
-        }
+        return self.write({**times_of(self.start_boot_s, boot_s, wall_s), "event": event, **fields})
+
+    def write(self, line: Event) -> Event:
+        """Write an event that has its times."""
         data = _encode(line) + b"\n"
-        if os.write(self._fd, data) < len(data):
+        if self._unended:
+            data = b"\n" + data
+        self._unended = os.write(self._fd, data) < len(data)
+        if self._unended:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self.path))
         return line
 

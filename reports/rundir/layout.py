@@ -167,10 +167,13 @@ class RunDir:
             raise RunDirError(f"{path} is damaged or of another version: {error}") from error
 
 
-def replace_file(path: Path, content: bytes, mode: int = 0o666) -> None:
-    """Replace a file atomically, so that a reader never sees half of it."""
+def replace_file(path: Path, content: bytes, mode: int = 0o666, *, sync: bool = False) -> None:
+    """Replace a file atomically, so that a reader never sees half of it. With ``sync``, nor after a power cut."""
     draft = path.with_name(path.name + ".new")
     descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
     with os.fdopen(descriptor, "wb") as file:
         file.write(content)
+        if sync:
+            file.flush()
+            os.fsync(descriptor)
     draft.replace(path)

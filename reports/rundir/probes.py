@@ -25,7 +25,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     Canaries that are left running add ``phases_ms``, how long each phase took that came to its end: ``lookup``,
     ``connect`` and ``tls`` of a fresh connection, ``first_byte``, and the rest of the ``answer``. Under a watch file,
     client errors and throttles are ``excused``: by AWS's rules they cost no availability.
-    ``certificate_expires`` is in Unix seconds.
+    ``certificate_expires`` is in Unix seconds. ``answer`` is the beginning of a wrong one, with secrets masked.
     """
 
     boot: float
@@ -41,6 +41,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     phases_ms: dict[str, float] | msgspec.UnsetType = msgspec.UNSET
     excused: bool | msgspec.UnsetType = msgspec.UNSET
     certificate_expires: float | msgspec.UnsetType = msgspec.UNSET
+    answer: str | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def good(self) -> bool:
@@ -69,17 +70,24 @@ class ProbeLog:
     def _open(self) -> None:
         self._fd = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
         self._size = os.fstat(self._fd).st_size
-        if self._size and os.pread(self._fd, 1, self._size - 1) != b"\n":
-            os.write(self._fd, b"\n")  # a predecessor was killed in the middle of a line
+        # A predecessor may have been killed in the middle of a line.
+        self._unended = bool(self._size) and os.pread(self._fd, 1, self._size - 1) != b"\n"
 
     def append(self, line: Probe | dict[str, Any]) -> None:
         """Write a probe, or an event of the driver. Raises :class:`OSError`."""
-        data = _encode(line) + b"\n"
+        self.write(_encode(line) + b"\n")
+
+    def write(self, data: bytes) -> None:
+        """Write whole lines. Raises :class:`OSError`."""
+        if self._fd < 0:
+            self._open()
         if self.keep_bytes and self._size and self._size + len(data) > self.keep_bytes // 2:
             self.path.rename(self.path.with_suffix(".1" + self.path.suffix))
             self.close()
             self._open()
-        os.write(self._fd, data)
+        if self._unended:
+            data = b"\n" + data
+        self._unended = os.write(self._fd, data) < len(data)
         self._size += len(data)
 
     def close(self) -> None:

@@ -329,7 +329,7 @@ def test_a_search_survives_updates_and_leads_to_the_page_of_an_endpoint(browser:
 def test_an_open_status_page_says_when_it_is_out_of_date(browser: Any, tmp_path: Path) -> None:
     monitored = Monitored(tmp_path, [Entry(name="shop", title="Shop", public=True)])
     monitored.store(shop=True)
-    StatusPage(tmp_path, "Acme", monitored.records).write(monitored.catalog, [], time.time())
+    StatusPage(tmp_path, "Acme", monitored.records).write(monitored.catalog, [], ["shop"], time.time())
     page = browser.new_page()
     page.clock.install()
     page.goto((tmp_path / "index.html").as_uri())

@@ -29,6 +29,7 @@ from blackstart._shared.web.network import Connect, Deadline, Wire, connect_tcp
 from blackstart._shared.web.timing import Lap, untimed
 
 BODY_BYTES_MAX = 256 << 20
+BEGINNING_BYTES = 8192
 _DEFAULT_HEADERS = {"Accept": "*/*", "Accept-Encoding": "identity", "User-Agent": "blackstart"}
 _UNQUOTED = "%/?&=:;,+@!$'()*[]"
 _WITH_BODY = ("POST", "PUT", "PATCH")
@@ -60,6 +61,8 @@ class Response:
         self._encoding = self.headers.get("Content-Encoding", "").lower()
         self._response = response
         self._wire = wire
+        self.beginning = b""
+        """Of the body, as far as it has been read."""
 
     @property
     def is_event_stream(self) -> bool:
@@ -79,6 +82,7 @@ class Response:
         with _plain_errors(self._wire):
             for piece in pieces:
                 self._wire.deadline.left_s()  # decompression takes time, too
+                self.beginning += piece[: BEGINNING_BYTES - len(self.beginning)]
                 yield piece
 
     def read(self, limit: int = BODY_BYTES_MAX) -> bytes:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import socket
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
@@ -19,30 +20,33 @@ from canaries.cost import monthly_usd
 from canaries.fleet import CanaryFailed, CanaryFleet
 from canaries.monitor.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
 from canaries.monitor.endpoints import endpoints_watched, is_paid
-from canaries.monitor.loop import CanaryWatch, summary
+from canaries.monitor.lineage import continued, take_over_series
+from canaries.monitor.local_fleet import LocalFleet, spool
+from canaries.monitor.loop import CanaryWatch
+from canaries.monitor.reloading import Reloader
+from canaries.monitor.summary import summary
 from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile
 from canaries.overview import Overview
 from canaries.policy import least_policy
-from canaries.rules.budget import store_objectives
-from canaries.rules.objective import DEFAULT, Objective
 from canaries.series import Series
 from canaries.services.orders import ServiceOrders
-from canaries.watch.file import ENDPOINTS_MAX
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
 from chaos.commands.terminal import at_terminal, console
-from chaos.commands.watching.again import command_of, take_leave
+from chaos.commands.watching.again import command_of
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
+from chaos.commands.watching.edits import Edition, Edits, active_faults
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.request import WatchRequest, wanted_by
-from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
+from chaos.commands.watching.rules import RulesOption, rules_of
+from chaos.commands.watching.silence import ForOption, ReasonOption, SilenceOption, silence_by_hand
 from chaos.machines.claims import Use
 from loadgen.aws_credentials import KeyChain, NoCredentials
+from loadgen.fleet import on_this_host
 from reports.phrases import named
-from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 
 app = typer.Typer(add_completion=False)
@@ -51,8 +55,8 @@ EndpointOption = Annotated[
     typer.Option(
         "--endpoint",
         metavar="[NAME=]WHAT",
-        help="Instead of a cluster, repeatable: get:URL, JOURNEY.yaml@URL, a client such as postgresql://USER@HOST/DB "
-        "or FILE.py:CLASS@HOST, or the plain URL of a DynamoDB endpoint.",
+        help="Instead of a cluster, repeatable: get:URL, tcp://HOST:PORT, JOURNEY.yaml@URL, a client such as "
+        "postgresql://USER@HOST/DB or FILE.py:CLASS@HOST, or the plain URL of a DynamoDB endpoint.",
     ),
 ]
 WatchOption = Annotated[
@@ -81,7 +85,7 @@ PolicyOption = Annotated[
     bool, typer.Option("--print-policy", help="Print the least IAM policy for these options, and send nothing.")
 ]
 AllowWritesOption = Annotated[
-    bool, typer.Option("--allow-writes", help="Let journeys and clients write to the services that they name.")
+    bool, typer.Option("--allow-writes", help="Let journeys, clients and requests such as POST write.")
 ]
 WriteLimitOption = Annotated[
     int | None, typer.Option(min=1, help="How many writes of each journey may stay for good; needed without 'delete'.")
@@ -121,6 +125,9 @@ def canaries(
     show: ShowOption = None,
     by: ByOption = None,
     last: LastOption = None,
+    silence: SilenceOption = None,
+    duration: ForOption = None,
+    reason: ReasonOption = None,
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout at the end.")] = False,
 ) -> None:
@@ -130,29 +137,40 @@ def canaries(
         return
     if by or last:
         raise InputError("--by and --last are for --show", hint="blackstart canaries --show latest --by operation")
+    if (silence, duration, reason) != (None, None, None):
+        silence_by_hand(silence, duration, reason, out)
+        return
     asked = {"interval": interval, "window": window, "timeout": timeout, "threshold": threshold}
     given = {name: value for name, value in asked.items() if value is not None}
-    wanted = wanted_by(watch_file, endpoint or (), table, given, write_limit)
+    reloader: Reloader[Edition] = Reloader(watch_file)
+    read = partial(wanted_by, watch_file, endpoint or (), table, given, write_limit)
+    wanted = read()
     if cluster is not None and wanted.endpoints:
         raise InputError(f"give --cluster or {'--endpoint' if endpoint else 'endpoints in the watch file'}, not both")
     if print_policy:
         policy = least_policy(wanted.databases, wanted.table, wanted.probing.operations, keep_table=keep_table)
         print(json.dumps(policy, indent=2))
         return
-    writers = Writers(wanted.services, out, warn)
     if delete_writes:
-        writers.delete_all()
+        Writers(wanted.services, out, warn).delete_all()
         return
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
-    writers.require_consent(allowed=allow_writes)
+    writers_of = partial(allowed_writers, out=out, allowed=allow_writes)
+    writers_of(wanted)  # before any question about costs
     if wanted.endpoints:
-        watched = at_endpoints(wanted, keep_table, yes)
+        watched = continued(at_endpoints(wanted, keep_table, yes), out)
     else:
         watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
     again = command_of(context, None if wanted.endpoints else watched.id)
     reporting = Reporting(out, receivers, listening(metrics, listen), as_json)
-    watch_until(seconds, wanted, watched, written, writers, reporting, again)
+    watch_until(seconds, Edits(wanted, watched, written, reloader, read, writers_of), reporting, again)
+
+
+def allowed_writers(wanted: WatchRequest, *, out: Path, allowed: bool) -> Writers:
+    writers = Writers(wanted.services, out, warn)
+    writers.require_consent(allowed=allowed)
+    return writers
 
 
 class Reporting(NamedTuple):
@@ -164,24 +182,20 @@ class Reporting(NamedTuple):
     as_json: bool
 
 
-def watch_until(
-    seconds: float | None,
-    wanted: WatchRequest,
-    watched: MonitorTarget,
-    written: LocatedRules | None,
-    writers: Writers,
-    reporting: Reporting,
-    again: str,
-) -> None:
+def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again: str) -> None:
     """Run the canaries for so long, or until Ctrl-C. ``again`` is the command that restarts them."""
-    spec, zones = wanted.spec, [endpoint.az for endpoint in watched.endpoints]
-    rules, warnings = written.for_canaries(zones, spec.window) if written else ((), [])
+    wanted, writers, watchlist = edits.current
+    spec = wanted.spec
     writers.prepare()
-    canary_run = CanaryRun(watched, reporting.out, again)
-    store_objectives(canary_run.run.path, objectives_for(written, watched))
-    with hangup_interrupts(), registered(watched) as use, running(canary_run, wanted, writers.orders, use) as parts:
-        fleet, companion, series, overview = parts
-        take_leave(canary_run, reporting.receivers)
+    canary_run = CanaryRun(edits.watched, reporting.out, again)
+    edits.store_objectives(canary_run)
+    with (
+        hangup_interrupts(),
+        edits.reloader.running(edits.load),
+        registered(edits.watched) as use,
+        spool() as directory,
+        running(canary_run, wanted, writers.orders, use, directory) as (fleet, companion, series, overview),
+    ):
         tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window)
         watch = CanaryWatch(
             fleet,
@@ -190,18 +204,19 @@ def watch_until(
             series,
             spec.window,
             spec.threshold,
-            rules=rules,
+            watchlist,
             probing=wanted.probing,
             overview=overview,
-            warnings=[*wanted.warnings, *warnings],
-            limits_ms=written.file.limits_ms if written else (),
             console=console(),
+            faults_of=active_faults,
         )
-        with serving(watch.meter, reporting.metrics):
-            watch.until(None if seconds is None else boot_s() + seconds, use.told if use else lambda: None)
-        problems = fleet.stop()
-        watch.finish()
-    writers.say_what_stays()
+        with closing(watch):
+            with serving(watch.meter, reporting.metrics):
+                end_s = None if seconds is None else boot_s() + seconds
+                watch.until(end_s, use.told if use else lambda: None, partial(edits.apply, watch))
+            problems = fleet.stop()
+            watch.finish()
+    edits.current.writers.say_what_stays()
     summary(canary_run.run.path, fleet, watch, overview, reporting.as_json)
     if problems:
         raise PlatformError("; ".join(problems))
@@ -214,17 +229,19 @@ def registered(watched: MonitorTarget) -> AbstractContextManager[Use | None]:
 
 @contextmanager
 def running(
-    canary_run: CanaryRun, wanted: WatchRequest, orders: ServiceOrders | None, use: Use | None
+    canary_run: CanaryRun, wanted: WatchRequest, orders: ServiceOrders | None, use: Use | None, spool_directory: Path
 ) -> Iterator[tuple[CanaryFleet, Companion, Series, Overview]]:
     """Start the canaries and open their stores; always clean up on exit."""
-    watched, run = canary_run.watched, canary_run.run
+    watched, run, backlog = canary_run.watched, canary_run.run, canary_run.backlog
     companion, endpoints = prepared(watched, canary_run, wanted.table)
-    fleet = fleet_on(watched, endpoints, run, wanted, orders)
+    fleet = fleet_on(canary_run, endpoints, wanted, orders, spool_directory)
     ended = "error"
     try:
+        if wanted.watch_file:
+            backlog.write(partial(take_over_series, watched, run))
         with (
             closing(Series(run.canaries / "series.sqlite")) as series,
-            closing(Overview(run.canaries, endpoints, wanted.table, wanted.sources)) as overview,
+            closing(Overview(run.canaries, endpoints, wanted.table, wanted.sources, backlog.write)) as overview,
         ):
             fleet.launch(watched.launcher)
             fleet.await_ready(READY_LIMIT_S)
@@ -275,23 +292,16 @@ def warn(text: str) -> None:
     console().print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
-def objectives_for(written: LocatedRules | None, watched: MonitorTarget) -> Sequence[Objective]:
-    if written is not None and written.file.objectives:
-        return written.file.objectives
-    # A budget for each of hundreds of URLs would take much memory, and nobody would read them.
-    return [objective for objective in DEFAULT if not objective.by or len(watched.endpoints) <= ENDPOINTS_MAX]
-
-
 def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
     """Print the estimated AWS cost of the probes and require confirmation. Raises :class:`InputError`."""
-    paid = [endpoint.az for endpoint in wanted.databases if is_paid(endpoint)]
+    paid = {one.az: one.interval_s or wanted.spec.interval for one in wanted.databases if is_paid(one)}
     if not paid:
         return
-    interval_s = wanted.spec.interval
-    usd = monthly_usd(interval_s, wanted.probing.operations) * len(paid)
+    usd = sum(monthly_usd(interval_s, wanted.probing.operations) for interval_s in paid.values())
+    intervals = " or ".join(f"{interval_s:g}" for interval_s in sorted(set(paid.values())))
     text = (
-        f"{named('endpoint', paid)}: requests cost about {usd:.2f} US dollars a month "
-        f"at the prices of us-east-1, one round every {interval_s:g} s"
+        f"{named('endpoint', list(paid))}: requests cost about {usd:.2f} US dollars a month "
+        f"at the prices of us-east-1, one round every {intervals} s"
     )
     console().print(text, soft_wrap=True)
     if agreed:
@@ -303,15 +313,18 @@ def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:
 
 
 def fleet_on(
-    watched: MonitorTarget,
+    canary_run: CanaryRun,
     endpoints: Sequence[Endpoint],
-    run: RunDir,
     wanted: WatchRequest,
     orders: ServiceOrders | None,
+    spool_directory: Path,
 ) -> CanaryFleet:
     """Configure the fleet of canary processes without starting it."""
-    return CanaryFleet(
-        run.canaries,
+    watched, run = canary_run.watched, canary_run.run
+    make: Callable[..., CanaryFleet] = partial(CanaryFleet, run.canaries)
+    if watched.launcher is on_this_host:
+        make = partial(LocalFleet, canary_run, spool_directory)
+    return make(
         run.path,
         watched.canaries,
         endpoints,

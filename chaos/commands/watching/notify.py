@@ -72,7 +72,9 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
     if not any(receiver.heartbeat_s for receiver in file.receivers):
         warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
     store = Store(canary_run.run.canaries / FILE, warn)
-    notifier = Notifier(file, canary_run.watched.name, look_back_s, partial(report, canary_run), store=store)
+    # The name of the first start: receivers route by it, and open episodes have it in their ids.
+    watched = canary_run.watched.plan.extra.get("watched", canary_run.watched.name)
+    notifier = Notifier(file, watched, look_back_s, partial(report, canary_run), store=store)
     notifier.resume(canary_run.remembered("fault", "alarm", "notify"))
     canary_run.firing.update(notifier.firing)
     canary_run.listener = notifier

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+import msgspec
 from pydantic import ValidationError, model_validator
 
 from blackstart.errors import InputError
+from canaries.availability import overdue_after
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
 from canaries.monitor.endpoints import parse_endpoints
+from canaries.monitor.watchlist import Watchlist
 from canaries.plan import ALL_OPERATIONS
 from canaries.services.orders import Service
 from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import WatchedEndpoint
-from canaries.watch.file import KIND, SecondSource, load
-from canaries.watch.resolving import Resolved, resolved
+from canaries.watch.file import KIND, SecondSource, WatchFile, load
+from canaries.watch.maintenance import is_chosen
+from canaries.watch.resolving import Resolved, catalog_entry, resolved
 from chaos.playbook.model import CanarySpec
 
 
@@ -42,6 +46,8 @@ class WatchRequest(NamedTuple):
     services: Sequence[Service] = ()
     """The orders for those of the endpoints that are not DynamoDB's."""
     warnings: Sequence[str] = ()
+    watchlist: Watchlist = Watchlist()
+    """As far as the watch file says it."""
 
     @property
     def databases(self) -> list[Endpoint]:
@@ -75,8 +81,36 @@ def wanted_by(
     spec = checked(settings, at_endpoints=bool(file.endpoints))
     operations = tuple(op for op in ALL_OPERATIONS if op in file.operations or not file.operations)
     probing = Probing(operations=operations, fresh_every=file.fresh_every, timed=True, excusing=True)
-    wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file)
-    return wanted.with_endpoints([resolved(_limited(entry, write_limit), file.variables) for entry in file.endpoints])
+    found, entries = [], []
+    for entry in file.endpoints:
+        one = resolved(_limited(entry, write_limit), file.variables)
+        found.append(one._replace(endpoint=_timed(one.endpoint, entry, spec)))
+        entries.append(catalog_entry(entry, one.endpoint.url, spec.interval))
+    watchlist = Watchlist(entries, file.maintenance, file.silences, file.status_page, warnings=[*_idle_parts(file)])
+    wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file, watchlist=watchlist)
+    return wanted.with_endpoints(found)
+
+
+def _timed(endpoint: Endpoint, entry: WatchedEndpoint, spec: CanarySpec) -> Endpoint:
+    """The endpoint with its own interval and timeout. A service always has them, since a reload may change them."""
+    if not (endpoint.steps or entry.interval or entry.timeout):
+        return endpoint
+    interval_s, timeout_s = entry.interval or spec.interval, entry.timeout or spec.timeout
+    if entry.interval and spec.window < 2 * interval_s:
+        hint = f"Set 'window' to {2 * interval_s:g}s or more."
+        raise InputError(f"endpoint {endpoint.az}: a window must hold two of its intervals", hint=hint)
+    limit_s = overdue_after(timeout_s, spec.window)
+    return msgspec.structs.replace(endpoint, interval_s=interval_s, timeout_s=timeout_s, limit_s=limit_s)
+
+
+def _idle_parts(file: WatchFile) -> Iterator[str]:
+    """Warnings of what has no effect. They are no errors, or removing an endpoint could stop a restart."""
+    names = [(entry.called, entry.group) for entry in file.endpoints]
+    for pattern in {pattern: None for period in (*file.maintenance, *file.silences) for pattern in period.endpoints}:
+        if names and not any(is_chosen([pattern], *endpoint) for endpoint in names):
+            yield f"maintenance or a silence is planned for '{pattern}', which is no endpoint or group"
+    if file.status_page and not any(entry.public for entry in file.endpoints):
+        yield "the status page is empty: give endpoints a 'title' and 'public: true'"
 
 
 def _limited(entry: WatchedEndpoint, write_limit: int | None) -> WatchedEndpoint:

@@ -21,7 +21,7 @@ from loadgen.profiles import OpName
 USUAL_ZONES = ("a", "b", "c")
 RulesOption = Annotated[
     str | None,
-    typer.Option("--rules", metavar="FILE", help="Replace the built-in alarm rules; see 'blackstart schema rules'."),
+    typer.Option("--rules", metavar="FILE", help="Further alarm rules, and objectives; see 'blackstart schema rules'."),
 ]
 
 
@@ -61,6 +61,6 @@ def rules_of(name: str | None, threshold: float | None) -> LocatedRules | None:
     if name is None:
         return None
     written = LocatedRules(*load(name))
-    if threshold is not None and written.file.rules:
+    if threshold is not None and "cfa-*" in written.file.disable:
         raise InputError("--threshold is for the built-in alarms: those of --rules have their own")
     return written

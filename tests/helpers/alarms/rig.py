@@ -16,6 +16,7 @@ from canaries.dashboard import view
 from canaries.dashboard.state import PageState
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.loop import CanaryWatch
+from canaries.monitor.watchlist import Watchlist
 from canaries.notify.episodes import Episodes, Notice
 from canaries.overview import Overview
 from canaries.series import Series
@@ -102,9 +103,8 @@ def canary_rig(
         closing(Series(rig.run.run.canaries / "series.sqlite")) as series,
     ):
         try:
-            rig.watch = CanaryWatch(
-                rig.fleet, companion, rig.run, series, window_s, 0.9, rules, probing, overview, warnings
-            )
+            watchlist = Watchlist(rules=rules, disabled=["cfa-*"] if rules else [], warnings=warnings)
+            rig.watch = CanaryWatch(rig.fleet, companion, rig.run, series, window_s, 0.9, watchlist, probing, overview)
             yield rig
         finally:
             rig.run.close("completed")

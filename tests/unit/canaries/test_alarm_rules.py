@@ -312,7 +312,7 @@ def test_labels_and_annotations_reach_receivers_and_practice_is_told_from_an_out
         "  - {alert: down, by: az, availability: {threshold: 90%}, labels: {severity: page}, annotations: {doc: u}}\n"
         "  - {alert: any, composite: {alerts: [down], count: any}}\n"
     )
-    board = AlarmBoard(ZONES, 0.0, window_s=WINDOW_S, grace_s=0.0, threshold=0.9, rules=rules(text))
+    board = AlarmBoard(ZONES, 0.0, window_s=WINDOW_S, grace_s=0.0, threshold=0.9, rules=rules(text), disabled=["*"])
     assert board.described()["alarms"] == [{"name": f"down-{az}", "az": az} for az in ZONES] + [
         {"name": "any", "az": None}
     ]

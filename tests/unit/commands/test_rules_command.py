@@ -11,6 +11,7 @@ import pytest
 from canaries.alarms import Rule
 from canaries.config import Endpoint
 from canaries.monitor.canary_run import CanaryRun
+from canaries.monitor.watchlist import Watchlist
 from chaos import cli
 from chaos.commands.watching.canaries import CanaryWatch
 from reports.rundir import Plan, read_events
@@ -22,7 +23,7 @@ from reports.rundir import Plan, read_events
         ("rules: []", [], "line 1: version: is required"),
         ("receivers: []", [], "line 1: this is a notify file (--notify takes it), not a rules file"),
         (
-            "version: 1\nrules: [{alert: down, availability: {threshold: 0.9}}]",
+            "version: 1\nrules: [{alert: down, availability: {threshold: 0.9}}]\ndisable: [cfa-*]",
             ["--threshold", "0.8"],
             "--threshold is for the built-in alarms",
         ),
@@ -47,7 +48,7 @@ def test_an_alarm_ends_with_its_rule(tmp_path: Path) -> None:
         before.emit("alarm", name=name, state="fired", az=None)
     before.close("completed")
     after = CanaryRun(watched, tmp_path)
-    board = CanaryWatch(fleet, nobody, after, series, 10.0, 0.9, [Rule("kept", None, 0.9)]).board
+    board = CanaryWatch(fleet, nobody, after, series, 10.0, 0.9, Watchlist(rules=[Rule("kept", None, 0.9)])).board
     after.close("completed")
     assert board.firing() == ["kept"]
     cleared = [event["name"] for event in read_events(after.run.events)[0] if event.get("state") == "cleared"]

@@ -19,10 +19,10 @@ def test_each_state_is_published_without_anything_private(tmp_path: Path) -> Non
     run, now, site = Monitored(tmp_path, entries), time.time(), tmp_path / "site"
     page = StatusPage(site, "<u>Acme", run.records)
 
-    def state(*firing: Incident, later_s: float = 0) -> str:
+    def state(*firing: Incident, answering: tuple[str, ...] = ("secret",)) -> str:
         umask = os.umask(0o077)
         try:
-            page.write(run.catalog, firing, now + later_s)
+            page.write(run.catalog, firing, answering, now)
         finally:
             os.umask(umask)
         text = (site / "index.html").read_text()
@@ -31,11 +31,11 @@ def test_each_state_is_published_without_anything_private(tmp_path: Path) -> Non
         return text.split('"banner current ')[1].split('"')[0]
 
     outage = Incident("secret", now, "secret", "availability", "critical", "secret")
-    assert state() == "unknown"
+    assert state(answering=()) == "unknown"
     run.store(now, secret=True)
     assert state(outage._replace(endpoint="b"), outage._replace(topic="certificate")) == "operational"
     assert state(outage._replace(topic="latency")) == "degraded"
-    assert state(outage._replace(endpoint="", name=SILENT)) == state(later_s=1000) == "unknown"
+    assert state(outage._replace(endpoint="", name=SILENT)) == "unknown"
     for kind, expected in (("silence", "outage"), ("maintenance", "maintenance")):
         run.watch(entries, QuietPeriod(kind=kind, begin=now, end=now + 9, endpoints=("secret", "b"), reason="secret"))
         assert state(outage) == expected

@@ -94,7 +94,7 @@ def test_a_long_interval_is_no_silence() -> None:
 def test_a_canary_that_dies_pages_until_a_restart_brings_probes(tmp_path: Path) -> None:
     with canary_rig(tmp_path) as rig, pytest.raises(CanaryFailed):  # noqa: PT012
         rig.fleet.died = lambda: "the canary ended by itself"
-        rig.watch.until(None, None)
+        rig.watch.until(None)
     with canary_rig(tmp_path) as rig:
         rig.play(3, None)
         assert [notice.why for notice in rig.notices()] == ["the canaries have stopped: the canary ended by itself"]
@@ -105,7 +105,7 @@ def test_a_canary_that_dies_pages_until_a_restart_brings_probes(tmp_path: Path) 
 def test_a_cluster_that_is_taken_down_pages_nobody(tmp_path: Path) -> None:
     use: Any = SimpleNamespace(told=lambda: "somebody took the cluster down")
     with canary_rig(tmp_path) as rig, pytest.raises(CanaryFailed):
-        rig.watch.until(None, use)
+        rig.watch.until(None, use.told)
     assert rig.pages() == []
 
 

@@ -269,3 +269,19 @@ def test_no_mix_of_outages_and_restarts_is_a_loss(world, seed):
             world.now += chance.choice([0, 100, 5000, 100_000])
         world.play(chance.randrange(1, 30))
     assert not world.said()
+
+
+def test_a_canary_whose_ledger_cannot_be_written_only_reads_and_still_sees_an_outage(world):
+    world.play(100)
+    rows = dict(world.service.rows)
+    world.ledger._db.execute("PRAGMA query_only=ON")
+    for is_down in (False, True, False):
+        world.service.is_down = is_down
+        world.lines.clear()
+        world.play(30)
+        assert {(probe.op, probe.good) for probe in world.lines} == {("read", not is_down)}
+    assert world.service.rows == rows
+    world.ledger._db.execute("PRAGMA query_only=OFF")
+    world.play(100)
+    assert world.service.rows != rows
+    assert world.said() == []

@@ -45,8 +45,11 @@ class Handler(BaseHTTPRequestHandler):
             self.answer_for_notes()
             return
         redirects = {"/old": "/", "/loop": "/loop", "/away": "http://127.0.0.2:9/"}
+        if self.path == "/welcome" and self.headers["Cookie"] != "seen=1":
+            redirects["/welcome"] = "/welcome"
         status = 302 if self.path in redirects else int(self.path[1:]) if self.path[1:].isdigit() else 200
         self.send_response_only(status)
+        self.send_header("Set-Cookie", "seen=1; Path=/")
         self.send_header("Location", redirects.get(self.path, ""))
         self.end_headers()
         self.wfile.write(f"hello {self.headers['X-Token']} {self.path}".encode())
@@ -111,6 +114,7 @@ def probed(wanted, limit_s=5.0):
         ("/", {"body": "^hello sesame", "headers": {"location": "^$"}}, None),
         ("/old", {"body": "hello"}, None),
         ("/old", {"status": 302}, None),
+        ("/welcome", {}, None),
         ("/404", {"status": [404, 410]}, None),
         ("/404", {}, "HTTP 404"),
         ("/429", {}, "HTTP 429"),
@@ -125,6 +129,22 @@ def test_what_an_answer_must_be(serve, watch, path, expect, error):
     probe, _ = probed(watch({"http": serve() + path, "expect": expect, "headers": {"X-Token": "sesame"}}))
     assert (probe.error, probe.good) == (error, error is None)
     assert result_of(probe.outcome, probe.status, probe.error) == ("server_error" if error else "ok")
+
+
+@pytest.mark.parametrize(
+    ("path", "answer"),
+    [
+        ("/503", "hello *** /503"),
+        ("/a1" + "b" * 30, "hello *** /***"),
+        ("/x" * 200, "hello *** " + "/x" * 95),
+        ("/login", ""),
+    ],
+    ids=["header", "token", "long", "login"],
+)
+def test_the_beginning_of_a_wrong_answer_is_kept_without_secrets(serve, watch, path, answer):
+    probe, _ = probed(watch({"http": serve() + path, "expect": {"body": "bye"}, "headers": {"X-Token": "sesame"}}))
+    assert (probe.answer or "") == answer
+    assert "hello" not in probe.error
 
 
 def test_no_answer_and_no_connection(serve, watch):
@@ -188,7 +208,7 @@ def test_arguments_that_are_refused(watch, argument, problem):
         ({"url": "http://shop.example/health"}, "'http' for a web page"),
         ({"http": "http://a.example", "client": "redis"}, "exactly one of"),
         ({"http": "http://a.example", "limit": 5}, "'limit' belongs to 'journey'"),
-        ({"http": "http://a.example", "body": "ok"}, "it belongs in 'expect'"),
+        ({"http": "http://a.example", "body": "ok"}, "belongs in 'expect'"),
         ({"http": "http://a.example", "headers": {"A": "b\nc: d"}}, "one line of ASCII"),
         ({"http": "http://a.example", "expect": {"certificate": "3d"}}, "only an https URL"),
         ({"journey": "notes.yaml"}, "needs the 'host'"),

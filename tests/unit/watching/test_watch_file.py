@@ -168,7 +168,7 @@ def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd
             wait_until(lambda: ("cfa-endpoint-y", "fired") in hook.taken())
     fired, cleared = (it.body for it in hook.heard if it.body["alarm"] == "cfa-endpoint-x")
     assert (cleared["id"], cleared["state"]) == (fired["id"], "cleared")
-    assert "other endpoints" in cleared["summary"]
+    assert "its endpoint or its rule has gone" in cleared["summary"]
     said = capfd.readouterr().err
-    assert "history and budgets start over" in said
+    assert len(list(tmp_path.glob("runs/*-canaries-*"))) == 1
     assert "no receiver gets a heartbeat" in said

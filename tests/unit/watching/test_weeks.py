@@ -55,7 +55,7 @@ class Rig:
         )
         nobody: Any = SimpleNamespace(look=lambda probes: None)
         self.watch = CanaryWatch(
-            fleet, nobody, self.run, self.series, 300.0, 0.9, (), Probing(excusing=True), self.overview
+            fleet, nobody, self.run, self.series, 300.0, 0.9, probing=Probing(excusing=True), overview=self.overview
         )
 
     def play(self, *statuses: int | None, each_s: float = 300.0) -> None:
@@ -153,8 +153,7 @@ def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: p
         monkeypatch.setattr(name, 50)
     monkeypatch.setattr("canaries.monitor.canary_run.EVENTS_BYTES", 2000)
     rig.watch.changes = type(rig.watch.changes)(maxlen=10)
-    rig.watch.console = SimpleNamespace(print=lambda *_, **__: None)
-    monkeypatch.setattr("canaries.monitor.loop.redraws", lambda console: False)
+    rig.watch.console = SimpleNamespace(print=lambda *_, **__: None, is_interactive=False)
 
     def used_after(windows: int) -> tuple[int, int]:
         rig.play(*[503, 503, 200, 200] * (windows // 4))
@@ -215,7 +214,7 @@ def test_refusals_are_called_by_their_name(rig: Rig, capsys: pytest.CaptureFixtu
         state.take_event(event)
     assert "canaries-refused-a" in state.alarm_zones("endpoint", "a")
     rig.play(400, 400)
-    assert told(rig) == ["canaries-refused-a fired on it: probes are refused with HTTP 400"]
+    assert told(rig) == ["canaries-refused-a fired on a: probes are refused with HTTP 400"]
     said = capsys.readouterr().err
     assert "endpoint a all refused" in said
     assert "endpoint a refused 100 % of the probes: HTTP 400" in said

@@ -1,0 +1,100 @@
+"""Knows which endpoints are expected to fail: in maintenance, under a silence, or in a game day. Pure.
+
+Times are Unix seconds. Alarms look back over several windows, so an excuse has an effect for some time after its end.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Literal
+
+import msgspec
+
+from canaries.alarms import Rule
+from canaries.availability import Window
+from canaries.catalog import Entry, QuietPeriod
+from canaries.monitor.watchlist import Watchlist
+from canaries.watch.maintenance import PlannedPeriod, is_chosen
+
+
+def planned_periods(watchlist: Watchlist, now: float) -> list[QuietPeriod]:
+    """The next occurrence of each. Their ``endpoints`` are still patterns."""
+    kinds: dict[Literal["maintenance", "silence"], Sequence[PlannedPeriod]]
+    kinds = {"maintenance": watchlist.maintenance, "silence": watchlist.silences}
+    return [
+        QuietPeriod(kind=kind, begin=begin, end=begin + one.duration, endpoints=tuple(one.endpoints), reason=one.reason)
+        for kind, planned in kinds.items()
+        for one in planned
+        if (begin := one.next_begin(now)) is not None
+    ]
+
+
+def explains(excused: Collection[str], scope: Collection[str], rule: Rule, window: Window | None) -> bool:
+    """Whether an alarm on the endpoints of ``scope`` would not fire without the ``excused`` among them."""
+    others = [name for name in scope if name not in excused]
+    if len(others) == len(scope):
+        return False
+    if not others or window is None:
+        return True  # until the first window ends, the others have their own alarms
+    share = rule.heeded(window).only(others, ()).overall()
+    return share is None or share >= rule.threshold
+
+
+class Excuses:
+    def __init__(self) -> None:
+        self.entries: Mapping[str, Entry] = {}
+        self.periods: list[QuietPeriod] = []
+        """Those that have not ended, with the names of their endpoints."""
+        self.quiet: set[str] = set()
+        self._wanted: list[QuietPeriod] | None = None
+        self._maintenance: dict[str, tuple[float, float]] = {}
+        self._quiet_at: dict[str, float] = {}
+        """When each endpoint was last quiet, unless it has failed since."""
+        self._faults: dict[str, tuple[float, str]] = {}
+        """By target file, when faults were last active, and their names."""
+
+    def watch(self, entries: Mapping[str, Entry]) -> None:
+        self.entries, self._wanted = entries, None
+        self._maintenance = {name: span for name, span in self._maintenance.items() if name in entries}
+        self._quiet_at = {name: at for name, at in self._quiet_at.items() if name in entries}
+
+    def update(self, periods: Iterable[QuietPeriod], now: float) -> None:
+        wanted = sorted((period for period in periods if now < period.end), key=lambda period: period.begin)
+        if wanted != self._wanted:
+            self._wanted = wanted
+            self.periods = [period for period in map(self._with_names, wanted) if period.endpoints]
+        self.quiet = set()
+        # Maintenance that was taken out of the file is over.
+        self._maintenance = {name: (begin, min(end, now)) for name, (begin, end) in self._maintenance.items()}
+        for period in sorted(self.periods, key=lambda period: period.end):
+            if period.covers(now):
+                self.quiet.update(period.endpoints)
+                if period.kind == "maintenance":
+                    self._maintenance.update(dict.fromkeys(period.endpoints, (period.begin, period.end)))
+        self._quiet_at.update(dict.fromkeys(self.quiet, now))
+
+    def is_in_maintenance(self, endpoint: str, sent: float) -> bool:
+        begin, end = self._maintenance.get(endpoint, (0.0, 0.0))
+        return begin <= sent < end
+
+    def take_failure(self, endpoint: str, sent: float) -> None:
+        if endpoint not in self.quiet and sent > self._quiet_at.get(endpoint, math.inf):
+            del self._quiet_at[endpoint]
+
+    def quiet_since(self, endpoints: Iterable[str], since: float) -> set[str]:
+        """Those that are quiet, or have been since a time and have not failed afterwards."""
+        return {name for name in endpoints if self._quiet_at.get(name, -math.inf) >= since}
+
+    def take_faults(self, targets: str, names: Sequence[str], now: float) -> None:
+        if names:
+            self._faults[targets] = now, ", ".join(names)
+
+    def faults_since(self, endpoints: Iterable[str], since: float) -> dict[str, str]:
+        """The names of the faults that have disturbed each, if any."""
+        recent = {targets: names for targets, (at, names) in self._faults.items() if at >= since}
+        return {name: recent[targets] for name in endpoints if (targets := self.entries[name].targets) in recent}
+
+    def _with_names(self, period: QuietPeriod) -> QuietPeriod:
+        names = [name for name, entry in self.entries.items() if is_chosen(period.endpoints, name, entry.group)]
+        return msgspec.structs.replace(period, endpoints=tuple(names))

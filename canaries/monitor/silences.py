@@ -1,0 +1,39 @@
+"""Silences that somebody sets by hand: files beside the run directories, which all canaries there heed."""
+
+from __future__ import annotations
+
+import hashlib
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from canaries.catalog import QuietPeriod
+from reports.rundir.layout import replace_file
+
+DIRECTORY: Final = ".canary-silences"
+
+
+def set_silence(out: Path, pattern: str, begin: float, end: float, reason: str) -> None:
+    """It replaces an earlier one for the same name, group or pattern. Raises :class:`OSError`."""
+    (out / DIRECTORY).mkdir(exist_ok=True)
+    for ended in read_silences(out):
+        if ended.end <= begin:
+            _path_of(out, ended.endpoints[0]).unlink(missing_ok=True)
+    silence = QuietPeriod(kind="silence", begin=begin, end=end, endpoints=(pattern,), reason=reason)
+    replace_file(_path_of(out, pattern), msgspec.json.encode(silence), sync=True)
+
+
+def read_silences(out: Path) -> list[QuietPeriod]:
+    """Their ``endpoints`` are still patterns. One that cannot be read silences nothing."""
+    found = []
+    with suppress(OSError):
+        for path in sorted((out / DIRECTORY).glob("*.json")):
+            with suppress(OSError, msgspec.DecodeError):
+                found.append(msgspec.json.decode(path.read_bytes(), type=QuietPeriod))
+    return found
+
+
+def _path_of(out: Path, pattern: str) -> Path:
+    return out / DIRECTORY / f"{hashlib.sha256(pattern.encode()).hexdigest()[:16]}.json"

@@ -1,0 +1,41 @@
+"""What ``blackstart canaries`` prints at its end."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import Path
+
+from canaries.fleet import CanaryFleet
+from canaries.monitor.display import ROWS_MAX, phases_table, shown
+from canaries.monitor.loop import CanaryWatch
+from canaries.overview import Overview
+from canaries.trouble import reads_only_mark
+
+
+def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overview, as_json: bool) -> None:
+    share = watch.good / watch.probes if watch.probes else None
+    cpu: Mapping[str, float] = {az: end["cpu_s"] for az, end in sorted(fleet.finished.items())}
+    if as_json:
+        changes = [{"name": c.name, "state": c.state, "az": c.zone} for c in watch.changes]
+        result = {"schema": 1, "run": str(run), "probes": watch.probes, "good": watch.good, "availability": share}
+        more: dict[str, object] = {
+            "phases_ms": overview.phases.medians(),
+            "budgets": [asdict(budget) for budget in watch.budgets],
+        }
+        more |= {"warnings": watch.warnings, "read_only": watch.read_only}
+        print(json.dumps({**result, "alarms": changes, "refused": watch.trouble.refused, "cpu_s": cpu, **more}))
+        return
+    if medians := overview.phases.medians():
+        watch.console.print(phases_table(medians))
+    for text in watch.budget_lines():
+        watch.console.print(text, highlight=False, markup=False, soft_wrap=True)
+    errors = [(name, error) for name, error in sorted(watch.trouble.errors.items()) if name in watch.board.services]
+    for name, error in errors[:ROWS_MAX]:
+        watch.console.print(f"endpoint {name}: the last error: {error}", highlight=False, markup=False, soft_wrap=True)
+    said = f"{shown(share)} good"
+    if refused := watch.trouble.refused:
+        refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))
+        said = f"{refused} refused or throttled ({refusals}), availability {shown(share)}"
+    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; every one is recorded in {run}")

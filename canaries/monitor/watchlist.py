@@ -1,0 +1,36 @@
+"""What the monitor is told besides how to probe."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from canaries.alarms import Rule, SlowRule
+from canaries.catalog import Entry
+from canaries.watch.file import StatusSettings
+from canaries.watch.maintenance import PlannedPeriod
+
+PROMPT_SHARE: Final = 0.9
+
+
+class Watchlist(NamedTuple):
+    """A reload replaces it whole."""
+
+    entries: Sequence[Entry] = ()
+    """Of the endpoints that a watch file describes."""
+    maintenance: Sequence[PlannedPeriod] = ()
+    silences: Sequence[PlannedPeriod] = ()
+    status_page: StatusSettings | None = None
+    rules: Sequence[Rule] = ()
+    disabled: Sequence[str] = ()
+    """Patterns for the names of built-in alarms."""
+    limits_ms: Sequence[float] = ()
+    warnings: Sequence[str] = ()
+
+    @property
+    def latency_rules(self) -> list[Rule]:
+        return [
+            SlowRule(f"slow-{entry.name}", entry.name, PROMPT_SHARE, limit_ms=entry.latency_ms)
+            for entry in self.entries
+            if entry.latency_ms is not None
+        ]

@@ -1,0 +1,134 @@
+"""What ``blackstart canaries`` makes of its files at the start, and of each edit of its watch file."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from fnmatch import filter as matching
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from blackstart.errors import BlackstartError, InputError
+from canaries.alarms import rules_for
+from canaries.monitor.canary_run import CanaryRun, MonitorTarget
+from canaries.monitor.endpoints import plan_of
+from canaries.monitor.local_fleet import LocalFleet
+from canaries.monitor.loop import CanaryWatch
+from canaries.monitor.reloading import Reloader
+from canaries.monitor.watchlist import Watchlist
+from canaries.monitor.writers import Writers
+from canaries.rules.budget import store_objectives
+from canaries.rules.objective import DEFAULT
+from canaries.watch.file import ENDPOINTS_MAX
+from chaos.commands.watching.request import WatchRequest
+from chaos.commands.watching.rules import LocatedRules
+from reports.phrases import shortened
+
+
+class Edition(NamedTuple):
+    """One reading of the watch file."""
+
+    wanted: WatchRequest
+    writers: Writers
+    watchlist: Watchlist
+
+
+class Edits:
+    """``read`` gives what is wanted now, and ``writers_of`` raises if that writes what the flags do not allow."""
+
+    def __init__(
+        self,
+        wanted: WatchRequest,
+        watched: MonitorTarget,
+        written: LocatedRules | None,
+        reloader: Reloader[Edition],
+        read: Callable[[], WatchRequest],
+        writers_of: Callable[[WatchRequest], Writers],
+    ) -> None:
+        self.watched = watched
+        self.reloader = reloader
+        self._written = written
+        self._read = read
+        self._writers_of = writers_of
+        self.current = self._edition_of(wanted)
+
+    def load(self) -> Edition:
+        """Read the watch file again. Raises errors for users."""
+        wanted = self._read()
+        if self.current.wanted.endpoints and not wanted.endpoints:
+            raise InputError("it has no 'endpoints'")
+        before = _fixed_parts(self.current.wanted)
+        for name, value in _fixed_parts(wanted).items():
+            if value != before[name]:
+                raise InputError(f"a change of {name} needs a restart of the canaries")
+        return self._edition_of(wanted)
+
+    def apply(self, watch: CanaryWatch) -> None:
+        """Put the latest edit into force, if there is one."""
+        if not self.reloader.results:
+            return
+        edition = self.reloader.results.pop()
+        if isinstance(edition, Exception):
+            watch.refuse_reload(f"{edition} {getattr(edition, 'hint', None) or ''}".strip())
+            return
+        before, self.current = self.current, edition
+        watch.note(f"the watch file is reloaded: {_difference(before.wanted, edition.wanted)}")
+        for name, what in sorted(edition.writers.writes.items() - before.writers.writes.items()):
+            watch.note(f"endpoint {name} gets {what}")
+        if edition.wanted.endpoints and isinstance(watch.fleet, LocalFleet):
+            watch.fleet.change(edition.wanted.endpoints, edition.writers.orders)
+            watch.canary_run.update_plan(plan_of(edition.wanted.endpoints, edition.wanted.watch_file))
+        self.store_objectives(watch.canary_run)
+        watch.reload(edition.watchlist)
+
+    def store_objectives(self, canary_run: CanaryRun) -> None:
+        # A running account for each of hundreds of URLs would take much memory. Their pages compute their own.
+        are_few = len(self.current.wanted.endpoints) <= ENDPOINTS_MAX
+        objectives = [objective for objective in DEFAULT if are_few or not objective.by]
+        if self._written is not None and self._written.file.objectives:
+            objectives = self._written.file.objectives
+        canary_run.backlog.write(partial(store_objectives, canary_run.run.path, objectives))
+
+    def _edition_of(self, wanted: WatchRequest) -> Edition:
+        watchlist, written = wanted.watchlist, self._written
+        warnings = [*wanted.warnings, *watchlist.warnings]
+        if written is not None:
+            names = [endpoint.az for endpoint in wanted.endpoints or self.watched.endpoints]
+            rules, unknown = written.for_canaries(names, wanted.spec.window)
+            watchlist = watchlist._replace(rules=rules, disabled=written.file.disable, limits_ms=written.file.limits_ms)
+            warnings += unknown
+            built_in = [rule.name for rule in rules_for(names, wanted.spec.threshold, self.watched.each)]
+            for pattern in watchlist.disabled:
+                if not matching(built_in, pattern):
+                    warnings.append(f"'disable' has '{pattern}', but can only turn off {shortened(built_in)}")
+        return Edition(wanted, self._writers_of(wanted), watchlist._replace(warnings=warnings))
+
+
+def active_faults(targets: Path) -> Sequence[str]:
+    """The names of the faults that this user has injected into a target file's system."""
+    # Only here, since these load the clients of Docker and SSH.
+    from chaos.nemesis.journal import Journal
+    from chaos.systems.external.locks import records
+
+    try:
+        return [entry.name for record in records(targets) for entry in Journal(record.directory).entries()]
+    except (OSError, BlackstartError):
+        return []  # in doubt, an outage is real
+
+
+def _fixed_parts(wanted: WatchRequest) -> dict[str, object]:
+    """What a reload cannot change. A DynamoDB endpoint gets a table and may cost money, so the user must be there."""
+    has_databases = bool(wanted.databases) or not wanted.endpoints
+    return {
+        "'window'": wanted.spec.window,
+        "'sources'": wanted.sources,
+        "DynamoDB endpoints": (has_databases, wanted.databases),
+        "how DynamoDB is probed": has_databases and (wanted.spec, wanted.table, wanted.probing),
+    }
+
+
+def _difference(before: WatchRequest, after: WatchRequest) -> str:
+    old, new = ({endpoint.az for endpoint in wanted.endpoints} for wanted in (before, after))
+    changes = {"added": new - old, "removed": old - new}
+    parts = [f"{shortened(sorted(names))} {verb}" for verb, names in changes.items() if names]
+    return "; ".join(parts) or "no endpoint is added or removed"

@@ -1,0 +1,68 @@
+"""``blackstart canaries --silence``: page nobody for some endpoints, for a while."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from blackstart._shared.documents.problems import suggest
+from blackstart._shared.documents.units import parse_duration
+from blackstart.errors import InputError
+from canaries.catalog import read_catalog
+from canaries.monitor.silences import read_silences, set_silence
+from canaries.watch.maintenance import DURATION_MAX_S, is_chosen
+from reports.phrases import moment, shortened
+
+SilenceOption = Annotated[
+    str | None, typer.Option(metavar="NAME", help="Only silence an endpoint, a group or a pattern; needs --for.")
+]
+ForOption = Annotated[str | None, typer.Option("--for", help="How long the silence lasts, such as 2h; 0 ends it.")]
+ReasonOption = Annotated[str | None, typer.Option(help="Of the silence, for the dashboard.")]
+EXAMPLE = "blackstart canaries --silence shop --for 2h --reason 'moving the database'"
+
+
+def silence_by_hand(pattern: str | None, duration: str | None, reason: str | None, out: Path) -> None:
+    if not pattern or duration is None:
+        raise InputError("a silence needs --silence and --for", hint=EXAMPLE)
+    seconds, now = _seconds_of(duration), time.time()
+    if not seconds:
+        active = [silence.endpoints[0] for silence in read_silences(out) if silence.covers(now)]
+        if pattern not in active:
+            raise InputError(
+                f"there is no silence '{pattern}' in {out}", hint=f"There are: {shortened(active) or 'none'}."
+            )
+        said = f"the silence '{pattern}' has ended"
+    elif not reason:
+        raise InputError("a silence needs a --reason", hint=EXAMPLE)
+    else:
+        names = shortened(_endpoints_of(pattern, out))
+        said = f"nobody is paged for {names} until {moment(now + seconds)}, except for lost data"
+    try:
+        set_silence(out, pattern, now, now + seconds, reason or "")
+    except OSError as error:
+        raise InputError(f"the silence cannot be stored in {out}: {error.strerror}") from None
+    print(said)
+
+
+def _seconds_of(duration: str) -> float:
+    try:
+        seconds = parse_duration(duration)
+    except ValueError as error:
+        raise InputError(f"--for: {error}") from None
+    if seconds > DURATION_MAX_S:
+        raise InputError("--for: a silence lasts a year at most")
+    return seconds
+
+
+def _endpoints_of(pattern: str, out: Path) -> list[str]:
+    catalogs = filter(None, map(read_catalog, sorted(out.glob("*-canaries-*/canaries"))))
+    groups = {entry.name: entry.group for catalog in catalogs for entry in catalog.endpoints}
+    if not groups:
+        raise InputError(f"no canaries have recorded in {out}", hint="Use their directory, or their --out.")
+    if names := [name for name, group in groups.items() if is_chosen([pattern], name, group)]:
+        return names
+    known = sorted({*groups, *groups.values()} - {""})
+    raise InputError(f"no endpoint or group is called '{pattern}'{suggest(pattern, known)}")

@@ -1,0 +1,107 @@
+"""The monitor of a watch file, without its processes, on a clock of the test's."""
+
+import json
+import time
+from contextlib import ExitStack, closing
+from functools import partial
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from canaries.monitor.canary_run import CanaryRun
+from canaries.monitor.lineage import continued, take_over_series
+from canaries.monitor.loop import CanaryWatch
+from canaries.monitor.reloading import Reloader
+from canaries.notify.episodes import Episodes
+from canaries.overview import Overview
+from canaries.series import Series, select
+from chaos.commands.watching.canaries import allowed_writers, at_endpoints, fleet_on
+from chaos.commands.watching.edits import Edits
+from chaos.commands.watching.request import wanted_by
+from chaos.commands.watching.rules import rules_of
+from reports.rundir import Probe
+
+
+def url(name, **fields):
+    return {"name": name, "http": f"http://127.0.0.1:9/{name}", **fields}
+
+
+class Monitor:
+    def __init__(self, home):
+        self.home, self.out, self.file = home, home / "runs", home / "watch.yaml"
+        self.now = time.time() // 300 * 300 - 86400
+        self.faults = []
+        self.notices = []
+        self._episodes = Episodes("it", 0.0)
+        self._open = ExitStack()
+
+    def write(self, *endpoints, **fields):
+        entries = [url(entry) if isinstance(entry, str) else entry for entry in endpoints]
+        self.file.write_text(json.dumps({"version": 1, "interval": 10, "endpoints": entries, **fields}))
+
+    def start(self, rules=None):
+        self.close()
+        clocks = {
+            "boot_s": lambda: self.now,
+            "wall_of": lambda boot: boot,
+            "time": SimpleNamespace(time=lambda: self.now, strftime=str),
+        }
+        self._open.enter_context(patch.multiple("canaries.monitor.loop", **clocks))
+        if rules:
+            (self.home / "rules.yaml").write_text(json.dumps({"version": 1, **rules}))
+        read = partial(wanted_by, str(self.file), (), None, {})
+        wanted, written = read(), rules_of(rules and str(self.home / "rules.yaml"), None)
+        watched = continued(at_endpoints(wanted, False, False), self.out)
+        writers_of = partial(allowed_writers, out=self.out, allowed=False)
+        self.edits = Edits(wanted, watched, written, Reloader(str(self.file)), read, writers_of)
+        self.run = CanaryRun(watched, self.out)
+        self.run.listener = SimpleNamespace(hear=self._hear, alive=lambda: None, close=lambda: None)
+        self._open.callback(self.run.close, "completed")
+        self.records = self.run.run.canaries
+        take_over_series(watched, self.run.run)
+        self.fleet = fleet_on(self.run, wanted.endpoints, wanted, self.edits.current.writers.orders, self.home)
+        series = Series(self.records / "series.sqlite", lambda: self.now)
+        overview = Overview(self.records, wanted.endpoints, "t", write=self.run.backlog.write)
+        self.watch = CanaryWatch(
+            self.fleet,
+            SimpleNamespace(look=lambda probes: None),
+            self.run,
+            series,
+            wanted.spec.window,
+            0.9,
+            self.edits.current.watchlist,
+            overview=overview,
+            console=SimpleNamespace(print=lambda *_, **__: None, is_interactive=False),
+            faults_of=lambda targets: self.faults,
+        )
+        for part in (series, overview, self.watch):
+            self._open.enter_context(closing(part))
+
+    def reload(self):
+        for _ in range(2):
+            self.edits.reloader.look(self.edits.load)
+        self.edits.apply(self.watch)
+
+    def play(self, seconds, *failing, ms=1.0, every_s=10):
+        """Returns the pages of that time."""
+        for _ in range(seconds // every_s):
+            probes = []
+            for endpoint in self.fleet.endpoints:
+                answer = {"outcome": "fail", "error": "HTTP 503"} if endpoint.az in failing else {"outcome": "ok"}
+                place = {"az": "here", "endpoint": endpoint.url, "endpoint_az": endpoint.az}
+                probes.append(Probe(boot=self.now + every_s - 1, op="request", key="", ms=ms, **place, **answer))
+            self.fleet.probes = probes.copy
+            self.now += every_s
+            self.watch.look()
+        self.latest, self.notices = self.notices, []
+        return sorted(f"{notice.alarm} {notice.state}" for notice in self.latest)
+
+    def stored(self):
+        """The probes and the good ones of each endpoint."""
+        rows = select(self.records / "series.sqlite", "SELECT zone, sum(sent), sum(good) FROM coarse GROUP BY 1")
+        return {name: (sent, good) for name, sent, good in rows}
+
+    def close(self):
+        self._open.close()
+
+    def _hear(self, event):
+        self.notices += filter(None, [self._episodes.hear(event)])

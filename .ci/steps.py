@@ -83,8 +83,8 @@ STEPS = {
         Step(
             "kubernetes", 24, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (DATABASE, *COMPOSE, PODS, LIVE_PAGE)
         ),
-        Step("systems", 15, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION)),
-        Step("audit", 18, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
+        Step("systems", 17, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION, LIVE_PAGE)),
+        Step("audit", 24, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
         Step("journeys", 11, slow("-n 2 tests/e2e/journeys"), COMPOSE),
         Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
         Step("search", 6, slow("-n 3 tests/e2e/search"), COMPOSE),
@@ -107,7 +107,7 @@ STEPS = {
         Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
     ],
     Lane.ALONE: [
-        Step("audit-shop", 12, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
+        Step("audit-shop", 16, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
         Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
 }

@@ -107,7 +107,7 @@ STEPS = {
         Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
     ],
     Lane.ALONE: [
-        Step("audit-shop", 16, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
+        Step("audit-shop", 25, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
         Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
 }

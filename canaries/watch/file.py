@@ -23,6 +23,7 @@ from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
 from canaries.watch.endpoint import URL_SCHEMA, Name, Table, WatchedEndpoint
 from canaries.watch.maintenance import PlannedPeriod
+from loadgen.journey.templates import without_secrets
 from reports.rundir.probes import DatabaseOp
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
@@ -149,6 +150,8 @@ def load(name: str, environment: Mapping[str, str] = os.environ) -> WatchFile:
     variables = Variables(environment, settable=False)
     file, document = KIND.read(source.read_text(path), source.name_of(path), variables)
     if file is None or document.problems:
-        raise DocumentError(source.name_of(path), in_order(document.problems))
+        # After a reload they are logged, and shown on the dashboard.
+        problems = [without_secrets(problem, variables.used) for problem in in_order(document.problems)]
+        raise DocumentError(source.name_of(path), problems)
     file.variables.update(variables.used)
     return file

@@ -41,6 +41,7 @@ def test_a_change_of_the_product_makes_due_only_the_steps_that_use_its_part():
         "platforms",
         "simulations",
         "slow-units",
+        "systems",
     }
     of_the_database = due_after_a_change_of("cluster/core/commands.py")
     assert {"playbooks-local", "contract", "releases"} <= of_the_database
@@ -142,6 +143,7 @@ ENTRANCES = {
     "chaos.commands.run",
     "chaos.commands.schema",
     "chaos.commands.watching.dashboard",
+    "chaos.commands.watching.edits",
     "cluster.gameday.commands.explore",
     "cluster.gameday.commands.plants",
     "cluster.gameday.commands.scenario",

@@ -92,6 +92,15 @@ def test_an_edit_that_is_refused_is_reported_and_leaves_the_old_file_in_force(mo
     assert monitor.play(10) == ["blackstart-watch-file-refused cleared"]
 
 
+def test_a_refused_edit_logs_no_secret(monitor, monkeypatch):
+    monkeypatch.setenv("TOKEN", "open-sesame")
+    monitor.start()
+    monitor.write(url("a", headers="Bearer ${TOKEN}"))
+    monitor.reload()
+    assert "headers" in monitor.run.run.events.read_text()
+    assert "sesame" not in monitor.run.run.events.read_text()
+
+
 def test_the_directories_that_an_earlier_release_began_at_each_edit_are_taken_over_once(monitor):
     for names in ("ab", "abc"):
         monitor.write(*names)

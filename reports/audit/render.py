@@ -57,7 +57,7 @@ def under_routes(audit: Audit) -> list[Outcome]:
 def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
     """The sections after the matrix that have content."""
     sections = {
-        "Would a loss have been seen?": [f"A{control.clause[1:]}." for control in audit.controls],
+        "Would a loss have been seen?": _controls(audit),
         "Data stores": _stores(audit),
         "Volumes": _volumes(audit),
         "Journeys": _journeys(audit),
@@ -69,6 +69,13 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         "Excused": [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
     return ((title, lines) for title, lines in sections.items() if lines)
+
+
+def _controls(audit: Audit) -> list[str]:
+    lines = [f"{'Yes' if control.noticed_by else 'No'}: {control.clause}." for control in audit.controls]
+    if lines:
+        lines.append("To plant a loss, the audit puts a volume of its private copy back to an earlier state.")
+    return lines
 
 
 def _stores(audit: Audit) -> list[str]:

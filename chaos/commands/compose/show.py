@@ -147,6 +147,6 @@ def result(audit: Audit, out: Console) -> None:
         finding(it, out)
         _print(out, f"  To repeat it: {audit.repeat(it)}", "dim")
         if not it.accepted:
-            _print(out, f"  To accept it, put in the file for --accept, one a line: {' '.join(it.labels)}", "dim")
+            _print(out, "\n    ".join(["  To accept it, put in the file for --accept:", *it.labels]), "dim")
     _print(out, f"\n{audit.verdict.upper()}  {audit.headline}", f"bold {COLOURS.get(audit.verdict, 'yellow')}")
     _print(out, f"report: {audit.directory}/{render.PAGE}")

@@ -24,6 +24,8 @@ ENDPOINT_NAME = r"[A-Za-z0-9\[][A-Za-z0-9._:\[\]-]{0,62}"
 FRESH_EVERY = 10
 OWNER = ".owner"
 """Owner file of a directory: canaries exit if it names another owner. Its mtime is the controller's heartbeat."""
+UNRECORDED = ".unrecorded"
+"""Exists while the monitor cannot write. It is empty, so that a full disk has room for it."""
 UNJUDGED_S = 15.0
 RENEWED = ".renewed-"
 """Prefix, before the zone, of the file that delivers new credentials. The canary deletes the file."""

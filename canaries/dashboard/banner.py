@@ -77,6 +77,9 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
         reason = f"Cut short: {state.reason}. " if state.reason not in said else ""
         return Banner(tone, verdict.verdict.capitalize(), said, reason + age)
     silent_s = silence(state, seen)
+    if seen.unrecorded_s is not None:
+        since = f"The canaries have not been able to write for {ago(seen.unrecorded_s)}, so this page is out of date."
+        return Banner("bad", "Disk full", since, "Make room. As long as they run, they still page.")
     if state.ended or silent_s is not None:
         return unwatched(state, 0.0 if silent_s is None else silent_s)
     if endpoints is not None and (state.probes or endpoints.problems):

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
 from canaries import catalog
-from canaries.config import OWNER
+from canaries.config import OWNER, UNRECORDED
 from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import FileSigns, kind_of, zones_of
@@ -129,7 +129,10 @@ class Follower:
 
     def seen(self) -> FileSigns:
         """The current freshness and readability of the run's files."""
-        return FileSigns(self.now_s(), self.age_s, self.alive, self.unreadable, is_abortable(self.path))
+        unrecorded_s = None
+        with suppress(OSError):
+            unrecorded_s = max(0.0, time.time() - (self.path / "canaries" / UNRECORDED).stat().st_mtime)
+        return FileSigns(self.now_s(), self.age_s, self.alive, self.unreadable, is_abortable(self.path), unrecorded_s)
 
     @property
     def unreadable(self) -> int:

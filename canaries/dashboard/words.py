@@ -30,6 +30,8 @@ class FileSigns:
     alive: bool
     unreadable: int
     abortable: bool = False
+    unrecorded_s: float | None = None
+    """For how long canaries that still run have been unable to write."""
 
 
 def silence(state: PageState, seen: FileSigns) -> float | None:
@@ -37,7 +39,7 @@ def silence(state: PageState, seen: FileSigns) -> float | None:
     if state.verdict is not None or seen.age_s is None:
         return None
     patience = max(STALE_S, PATIENCE_S.get(state.phase, 0.0))
-    return seen.age_s if state.ended or seen.age_s > patience else None
+    return seen.age_s if state.ended or seen.age_s > patience else seen.unrecorded_s
 
 
 def kind_of(state: PageState) -> str:

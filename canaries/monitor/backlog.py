@@ -27,6 +27,7 @@ class Backlog:
     def __init__(self, directory: Path) -> None:
         self.problem = ""
         """Why writes wait; empty if they do not."""
+        self.has_failed = False
         self._directory = directory
         self._waiting: deque[tuple[Write, int]] = deque()
         self._bytes = 0
@@ -52,6 +53,7 @@ class Backlog:
                 write()
             except DISK_ERRORS as error:
                 self.problem = getattr(error, "strerror", None) or str(error)
+                self.has_failed = True
             return not self.problem
 
     def catch_up(self, *, at_once: bool = False) -> None:

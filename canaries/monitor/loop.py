@@ -46,7 +46,7 @@ from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.series import Series
 from canaries.trouble import Trouble, denial_of, reads_only_mark
 from canaries.watchdog import DISK_FULL, FILE_REFUSED, Watchdog
-from reports.phrases import shortened
+from reports.phrases import moment, shortened
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 
@@ -288,13 +288,15 @@ class CanaryWatch:
         self._publisher.take(probe, sent)
 
     def _update_excuses(self, now: float) -> None:
-        before = self._excuses.quiet
+        before, known = self._excuses.quiet, set(self._excuses.periods)
         by_hand = read_silences(self.canary_run.run.path.parent)
         self._excuses.update([*planned_periods(self.watchlist, now), *by_hand], now)
-        if begun := self._excuses.quiet - before:
-            self.note(f"maintenance or a silence begins for {shortened(sorted(begun))}")
+        for period in self._excuses.periods:
+            if period not in known:
+                when = f"from {moment(period.begin)} to {moment(period.end)}"
+                self.note(f"{period.kind} for {shortened(period.endpoints)} {when}")
         if ended := before - self._excuses.quiet:
-            self.note(f"maintenance or a silence ends for {shortened(sorted(ended))}")
+            self.note(f"alarms of {shortened(sorted(ended))} page again")
         for targets in {entry.targets for entry in self.watchlist.entries if entry.targets}:
             self._excuses.take_faults(targets, self._faults_of(Path(targets)), now)
 

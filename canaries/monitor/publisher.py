@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from canaries.catalog import FILE, Catalog
+from canaries.config import UNRECORDED
 from canaries.incidents import FAILURES_KEPT, FailedProbe, Incident, Incidents
 from canaries.monitor.canary_run import CanaryRun
 from canaries.watch.file import StatusSettings
@@ -67,6 +69,7 @@ class Publisher:
             self._failures[name].append(failure)
 
     def publish(self, catalog: Catalog, firing: Sequence[Incident], now: float) -> None:
+        self._mark_unrecorded()
         if catalog != self._catalog and self._backlog.attempt(partial(self._store_catalog, catalog)):
             self._catalog = catalog
         if abs(now - self._failures_at) >= FAILURES_S:
@@ -90,6 +93,14 @@ class Publisher:
     def close(self) -> None:
         self._backlog.attempt(self._store_failures)
         self._thread.shutdown()
+
+    def _mark_unrecorded(self) -> None:
+        """Keep the dashboard from showing old alarms as current."""
+        with suppress(OSError):
+            if self._backlog.problem:
+                (self._directory / UNRECORDED).touch(exist_ok=False)
+            else:
+                (self._directory / UNRECORDED).unlink()
 
     def _store_catalog(self, catalog: Catalog) -> None:
         replace_file(self._directory / FILE, msgspec.json.encode(catalog))

@@ -38,4 +38,5 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
     if refused := watch.trouble.refused:
         refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))
         said = f"{refused} refused or throttled ({refusals}), availability {shown(share)}"
-    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; every one is recorded in {run}")
+    kept = "those for which the disk had room are" if watch.canary_run.backlog.has_failed else "every one is"
+    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; {kept} recorded in {run}")

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from canaries.notify.episodes import Notice
 from canaries.notify.outbox import STANDS_S
+from reports import phrases
 from reports.phrases import percent
 
 LISTED_MAX: Final = 10
@@ -43,8 +44,10 @@ def digest(notices: Sequence[Notice]) -> list[str]:
     episodes: dict[str, Notice] = {}
     for notice in notices:
         if beginning := episodes.get(notice.id):
-            cause = summary(replace(beginning, game_day=""))
-            episodes[notice.id] = replace(notice, why=f"at {moment(notice.since_s)}, {cause}")
+            cause = f" ({beginning.why})" if beginning.why else ""
+            episodes[notice.id] = replace(
+                notice, why=f"it fired at {phrases.moment(notice.since_s)}{cause}, and is over"
+            )
         else:
             episodes[notice.id] = notice
     ranked = sorted(episodes.values(), key=lambda notice: (notice.state == "cleared", notice.severity != "critical"))

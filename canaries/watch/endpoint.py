@@ -131,7 +131,7 @@ class WatchedEndpoint(Strict):
     labels: dict[Annotated[str, AfterValidator(_label_name)], str] = Field(
         default={}, max_length=20, description="of its alarms, by which receivers can choose"
     )
-    public: bool = Field(default=False, description="whether the status page shows its title and group")
+    public: bool = Field(default=False, description="whether the status page shows it; it then needs a title")
     interval: Annotated[Seconds, Field(ge=0.1, le=600)] | None = Field(default=None, description="overrides the file's")
     timeout: Annotated[Seconds, Field(ge=0.1, le=60)] | None = Field(default=None, description="overrides the file's")
     latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
@@ -145,7 +145,9 @@ class WatchedEndpoint(Strict):
     method: Literal["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"] = Field(
         default="GET", description="with http; all but GET and HEAD need --allow-writes"
     )
-    body: str | None = Field(default=None, description="with http and a method that writes: to send")
+    body: str | None = Field(
+        default=None, description="with http and a method that writes: JSON or a form, or as a header says"
+    )
     headers: dict[HeaderName, Annotated[str, AfterValidator(_header_value)]] = Field(
         default={}, description="with http: to send, such as {Authorization: 'Bearer ${TOKEN}'}"
     )

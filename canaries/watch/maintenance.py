@@ -20,11 +20,12 @@ DURATION_MAX_S: Final = 366 * 86400
 
 
 def _moment(value: object) -> str:
+    text = re.sub(r" (\d:)", r" 0\1", str(value)).replace(" UTC", "Z")
     try:
-        datetime.fromisoformat(str(value))
+        datetime.fromisoformat(text)
     except ValueError:
         raise ValueError(f"'{value}' is not understood: write 2027-03-14 02:00") from None
-    return str(value)
+    return text
 
 
 def _day_and_time(text: str) -> tuple[int, time]:

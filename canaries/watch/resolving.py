@@ -84,6 +84,13 @@ def _shown(url: str, variables: Mapping[str, str]) -> str:
     return origin_of(url).url + without_secrets(urlsplit(url).path, variables)
 
 
+def _content_type(body: str | None) -> dict[str, str]:
+    if body is None:
+        return {}
+    is_json = body.lstrip().startswith(("{", "["))
+    return {"Content-Type": "application/json" if is_json else "application/x-www-form-urlencoded"}
+
+
 def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Resolved:
     ca_file = entry.ca_file and str(Path(entry.ca_file).expanduser().absolute())
     try:
@@ -103,7 +110,7 @@ def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Res
         name=entry.called,
         url=url,
         method=entry.method,
-        headers=entry.headers,
+        headers=_content_type(entry.body) | entry.headers,
         ca_file=ca_file,
         statuses=tuple(entry.expect.status),
         body=entry.expect.body,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from fnmatch import filter as matching
 from functools import partial
@@ -23,6 +24,9 @@ from canaries.watch.file import ENDPOINTS_MAX
 from chaos.commands.watching.request import WatchRequest
 from chaos.commands.watching.rules import LocatedRules
 from reports.phrases import shortened
+
+REMOVAL_S = 30.0
+"""An edit that removes an endpoint with a firing alarm waits so long, since a half-saved file can be valid."""
 
 
 class Edition(NamedTuple):
@@ -51,6 +55,8 @@ class Edits:
         self._read = read
         self._writers_of = writers_of
         self.current = self._edition_of(wanted)
+        self._waiting: Edition | None = None
+        self._due_s = 0.0
 
     def load(self) -> Edition:
         """Read the watch file again. Raises errors for users."""
@@ -65,12 +71,24 @@ class Edits:
 
     def apply(self, watch: CanaryWatch) -> None:
         """Put the latest edit into force, if there is one."""
-        if not self.reloader.results:
-            return
-        edition = self.reloader.results.pop()
+        if self.reloader.results:
+            self._take(self.reloader.results.pop(), watch)
+        if self._waiting is not None and time.monotonic() >= self._due_s:
+            edition, self._waiting = self._waiting, None
+            self._enforce(edition, watch)
+
+    def _take(self, edition: Edition | Exception, watch: CanaryWatch) -> None:
+        self._waiting, self._due_s = None, 0.0
         if isinstance(edition, Exception):
             watch.refuse_reload(f"{edition} {getattr(edition, 'hint', None) or ''}".strip())
             return
+        self._waiting = edition
+        removed = _names(self.current.wanted) - _names(edition.wanted)
+        if failing := sorted(removed.intersection(alarm.rule.zone for alarm in watch.board.alarms if alarm.firing)):
+            self._due_s = time.monotonic() + REMOVAL_S
+            watch.note(f"the edit would end the alarms of {shortened(failing)}, so it waits for {REMOVAL_S:g} s")
+
+    def _enforce(self, edition: Edition, watch: CanaryWatch) -> None:
         before, self.current = self.current, edition
         watch.note(f"the watch file is reloaded: {_difference(before.wanted, edition.wanted)}")
         for name, what in sorted(edition.writers.writes.items() - before.writers.writes.items()):
@@ -127,8 +145,12 @@ def _fixed_parts(wanted: WatchRequest) -> dict[str, object]:
     }
 
 
+def _names(wanted: WatchRequest) -> set[str]:
+    return {endpoint.az for endpoint in wanted.endpoints}
+
+
 def _difference(before: WatchRequest, after: WatchRequest) -> str:
-    old, new = ({endpoint.az for endpoint in wanted.endpoints} for wanted in (before, after))
+    old, new = _names(before), _names(after)
     changes = {"added": new - old, "removed": old - new}
     parts = [f"{shortened(sorted(names))} {verb}" for verb, names in changes.items() if names]
     return "; ".join(parts) or "no endpoint is added or removed"

@@ -20,7 +20,7 @@ SilenceOption = Annotated[
     str | None, typer.Option(metavar="NAME", help="Only silence an endpoint, a group or a pattern; needs --for.")
 ]
 ForOption = Annotated[str | None, typer.Option("--for", help="How long the silence lasts, such as 2h; 0 ends it.")]
-ReasonOption = Annotated[str | None, typer.Option(help="Of the silence, for the dashboard.")]
+ReasonOption = Annotated[str | None, typer.Option(help="Required for a silence; the dashboard shows it.")]
 EXAMPLE = "blackstart canaries --silence shop --for 2h --reason 'moving the database'"
 
 

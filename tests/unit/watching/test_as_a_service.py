@@ -66,6 +66,7 @@ def test_it_reloads_restarts_its_prober_and_stops_cleanly(tmp_path):
         try:
             wait(lambda: "Ctrl-C ends" in log.read_text() and shop.heard)
             assert shop.heard[0].body == {"a": 1}
+            assert shop.heard[0].headers["Content-Type"] == "application/json"
             (records,) = tmp_path.glob("runs/*/canaries")
             os.kill(json.loads((records / "services.jsonl").read_text().splitlines()[0])["pid"], signal.SIGKILL)
             shop.answer = lambda number: 503
@@ -81,7 +82,7 @@ def test_it_reloads_restarts_its_prober_and_stops_cleanly(tmp_path):
 
             silence = ["canaries", "--silence", "post", "--for", "1h", "--reason", "known"]
             subprocess.run([sys.executable, "-m", "blackstart", *silence], cwd=tmp_path, env=environment, check=True)
-            wait(lambda: "begins for post" in log.read_text())
+            wait(lambda: "silence for post" in log.read_text())
             process.terminate()
             assert process.wait(60) == 0, log.read_text()
         finally:

@@ -12,6 +12,8 @@ from unittest.mock import Mock, patch
 import pytest
 
 from canaries.catalog import read_catalog
+from canaries.dashboard import view
+from canaries.dashboard.source import Follower
 from canaries.incidents import read_failures, read_incidents
 from canaries.monitor.silences import set_silence
 from canaries.sources.store import FILE, read_breakdown
@@ -28,6 +30,12 @@ def monitor(tmp_path):
     with closing(Monitor(tmp_path)) as made:
         made.write("a", "b")
         yield made
+
+
+def banner_of(monitor):
+    with closing(Follower(monitor.run.run.path)) as follower:
+        follower.look()
+        return view.page(follower.state, follower.seen())["banner"]
 
 
 def from_now(monitor, seconds, *endpoints):
@@ -59,7 +67,17 @@ def test_an_edit_does_not_delay_a_page(monitor):
     assert monitor.play(10, "a") == FIRED
 
 
-def test_a_removed_endpoint_ends_its_alarms_and_keeps_its_history(monitor):
+def test_a_half_saved_file_clears_no_alarm(monitor):
+    monitor.start()
+    monitor.play(40, "a")
+    for names in ("b", "ab"):
+        monitor.write(*names)
+        monitor.reload()
+        assert monitor.play(10, "a") == []
+
+
+def test_a_removed_endpoint_ends_its_alarms_and_keeps_its_history(monitor, monkeypatch):
+    monkeypatch.setattr("chaos.commands.watching.edits.REMOVAL_S", 0.0)
     monitor.start()
     monitor.play(310, "a")
     monitor.write("b")
@@ -172,6 +190,12 @@ def test_weekly_maintenance_follows_its_time_zone_across_midnight_and_into_summe
     assert period.next_begin(now) == begin
 
 
+@pytest.mark.parametrize("start", ["2027-03-14 2:00", "2027-03-14 01:00:00 UTC", "2027-03-14T03:00+02:00"])
+def test_a_start_may_have_a_time_zone_of_its_own(start):
+    period = PlannedPeriod.model_validate({"start": start, "duration": 60, "time-zone": "Europe/Berlin"})
+    assert period.next_begin(0) == datetime(2027, 3, 14, 1, tzinfo=UTC).timestamp()
+
+
 def test_only_what_a_game_day_explains_is_labelled_as_practice(monitor):
     monitor.write(url("a", targets=str(monitor.file)), "b")
     monitor.start()
@@ -192,7 +216,9 @@ def test_beside_a_full_disk_it_pages_and_later_records_what_it_has_kept(monitor,
     with patch("reports.rundir.events.os.write", side_effect=OSError(errno.ENOSPC, "full")):
         assert monitor.play(310, "a") == ["blackstart-disk-full fired", *FIRED]
         assert monitor.stored() == {}
+        assert banner_of(monitor).word == "Disk full"
     assert monitor.play(10) == ["blackstart-disk-full cleared"]
+    assert banner_of(monitor).word == "Alarm"
     assert monitor.stored() == {"a": (30, 0), "b": (30, 30)}
     assert sum(event["event"] == "alarm" for event in read_events(monitor.run.run.events)[0]) == 3
 

@@ -6,6 +6,7 @@ items always has the same length once it is full, so it had room if it has ever 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
@@ -30,6 +31,8 @@ class ListSurvey:
         self._longest = 0
         self._suspects: dict[str, tuple[Write, int]] = {}
         """By value, the writes that the list has lacked, each with its length at that time."""
+        self.unanswered: deque[Write] = deque(maxlen=SEARCHES_MAX)
+        """Writes without a clear answer since the last survey. They need not be there, but must not be there twice."""
 
     def run(self, writes: Sequence[Write]) -> Surveyed:
         """``writes`` must be there, and are in order of age. Raises :class:`~canaries.services.probing.Failure`."""
@@ -47,7 +50,16 @@ class ListSurvey:
         for write in shown:
             if self._store.counts_copies and listing.copies[write.value] > 1:
                 duplicated[write.value] = listing.copies[write.value]
+        duplicated |= self._duplicates_of_unanswered(listing)
         return Surveyed(self._lost(self._lacking(writes, listing), listing), shown, duplicated)
+
+    def _duplicates_of_unanswered(self, listing: Listing) -> dict[str, int]:
+        writes = [self.unanswered.popleft() for _ in range(len(self.unanswered))]
+        if not self._store.counts_copies:
+            return {}
+        if not self._store.lists_all_at_once:
+            listing = self._listing(list(filter(self._store.can_list, writes)))
+        return {write.value: copies for write in writes if (copies := listing.copies.get(write.value, 0)) > 1}
 
     def _listing(self, writes: Sequence[Write]) -> Listing:
         if self._store.lists_all_at_once:

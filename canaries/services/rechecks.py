@@ -81,6 +81,9 @@ class Rechecks:
             return False
         return expires_s is None or now < write.sent + EXPIRY_MARGIN * expires_s
 
+    def take_unanswered(self, write: Write) -> None:
+        self._list.unanswered.append(write)
+
     def attend(self) -> None:
         """Work through the writes that are due, unless another thread does."""
         if not self._turn.acquire(blocking=False):

@@ -160,6 +160,8 @@ class WritingCanary:
 
     def _give_up(self, write: Write, *, had_no_effect: bool) -> None:
         store = self._store
+        if not had_no_effect:
+            self._rechecks.take_unanswered(write)
         if store.reuses_keys and not had_no_effect:
             return
         if had_no_effect and not (store.deletes or store.reuses_keys):

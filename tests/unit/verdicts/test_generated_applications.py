@@ -39,6 +39,10 @@ def test_no_verdict_is_wrong_and_most_are_definite(first, judge):
     assert verdicts["passed"] + verdicts["failed"] >= 35, verdicts
 
 
+def test_a_canary_sees_duplicates_of_writes_that_were_not_acknowledged():
+    assert verdict_on(1008, under_a_canary) == "failed"
+
+
 @pytest.mark.parametrize("seed", range(12))
 def test_a_flaw_never_improves_an_audit_whatever_is_accepted_and_however_short_its_budget(seed):
     random = Random(seed)

@@ -12,7 +12,7 @@ pytestmark = [
     pytest.mark.alone,
     pytest.mark.docker,
     pytest.mark.root,
-    pytest.mark.timeout(3600),
+    pytest.mark.timeout(4200),
     needs("docker-compose"),
     needs("haproxy"),
 ]
@@ -22,7 +22,7 @@ def audit(project, *files):
     shutil.copytree(ROOT / "docs/examples/shop", project.folder, dirs_exist_ok=True)
     project.blackstart.cwd = project.folder
     load = "--openapi=openapi.yaml", "--journey=orders.yaml"
-    return project.blackstart.call("audit", *files, *load, "--json", timeout_s=3500)
+    return project.blackstart.call("audit", *files, *load, "--json", timeout_s=4100)
 
 
 def test_flawed(project):

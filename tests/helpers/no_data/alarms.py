@@ -11,7 +11,7 @@ from threading import Event as Signal
 from typing import Any, get_args
 from unittest.mock import patch
 
-from canaries.alarms import BurnRate, Composite, RefusalRule, Rule
+from canaries.alarms import BurnRate, Composite, RefusalRule, Rule, SlowRule
 from canaries.availability import Window
 from canaries.config import Endpoint
 from canaries.overview import Overview
@@ -37,6 +37,7 @@ RULES: dict[type[Rule], list[Rule]] = {
     BurnRate: [BurnRate("burn", None, 0.9, windows=1, of=1, long_s=20.0, short_s=10.0)],
     Composite: [LOW, Composite("any", None, 0.0, windows=1, of=1, members=("low",))],
     RefusalRule: [RefusalRule("refused", "a", 0.9)],
+    SlowRule: [LOW, SlowRule("slow", "a", 0.9, limit_ms=100.0)],  # it leaves outages to the alarm beside it
 }
 SOURCES: dict[str, tuple[type, str]] = {"prometheus": (Prometheus, "http://127.0.0.1:1"), "histories": (Histories, ".")}
 EXPECTED: dict[str, Callable[[str], dict[str, Any]]] = {

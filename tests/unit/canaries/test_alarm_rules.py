@@ -330,7 +330,8 @@ def test_labels_and_annotations_reach_receivers_and_practice_is_told_from_an_out
     down, anything, practice, _ = notices
     assert bodies.labels(down) == {"severity": "page", "watched": "cluster x", "az": "b"}
     assert bodies.labels(practice)["game_day"] == "cut"
-    assert bodies.as_alerts([down], 1e9)[0]["annotations"] == {"summary": bodies.summary(down), "doc": "u"}
+    (alert,) = bodies.as_alerts([down], 1e9)
+    assert alert["annotations"] == {"summary": bodies.summary(down), "severity": "critical", "doc": "u"}
     assert bodies.as_json(down, 1e9)["annotations"] == {"doc": "u"}
     assert bodies.as_slack(down)["text"].endswith("\ndoc: u")
     assert (anything.availability, anything.threshold) == (None, None)

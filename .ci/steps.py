@@ -70,13 +70,14 @@ STEPS = {
     Lane.CLUSTERS: [
         Step("installed", 9, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
         Step("playbooks-docker", 10, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
-        Step("power-cuts", 6, slow(f"{PLAYBOOKS} -k 'local and (power or blackout or fsync)'"), OUR_DB),
-        Step("playbooks-local", 15, slow(f"{PLAYBOOKS} -k 'local and not (power or blackout or fsync)'"), OUR_DB),
+        Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k local"), OUR_DB),
         Step("releases", 21, slow(RELEASES), OUR_DB),
         Step("game-days", 8, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
         Step("engines", 5, slow("tests/e2e/engines"), OUR_DB),
         Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
         Step("clients", 4, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
+        Step("integration", 14, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
+        Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
     ],
     Lane.PROJECTS: [
         Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
@@ -88,14 +89,13 @@ STEPS = {
         Step("journeys", 11, slow("-n 2 tests/e2e/journeys"), COMPOSE),
         Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
         Step("search", 6, slow("-n 3 tests/e2e/search"), COMPOSE),
-        Step("integration", 14, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
-        Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
         Step(
             "slow-units",
             7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
             (*PRODUCT, BENCHMARKS),
         ),
+        Step("guides", 3, slow("-n 2 tests/e2e/test_guides.py"), PRODUCT),
         Step("lowest-versions", 1, "tests/scripts/lowest.sh", OUR_DB),
     ],
     Lane.BACKGROUND: [
@@ -108,6 +108,7 @@ STEPS = {
     ],
     Lane.ALONE: [
         Step("audit-shop", 25, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
+        Step("drills", 3, slow("-n 2 tests/e2e/drills"), (DATABASE, *COMPOSE, LIVE_PAGE)),
         Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
 }

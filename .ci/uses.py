@@ -15,15 +15,15 @@ Part = tuple[str, ...]
 """Files and folders that only some steps use. ``tests/tidy/test_ci_uses.py`` checks who imports them."""
 
 DATABASE = ("cluster", "playbooks", "tests/plants")
-AUDITS = ("chaos/audit", "chaos/commands/compose", "chaos/journeys", "reports/audit")
+AUDITS = ("chaos/audit", "chaos/commands/compose", "loadgen/journey/generators", "reports/audit")
 BENCHMARKS = ("benchmarks",)
 EXPLORER = ("cluster/gameday/explore",)
 ISOLATION = ("loadgen/isolation",)
-LIVE_PAGE = ("canaries/dashboard",)
+LIVE_PAGE = ("canaries/dashboard", "chaos/commands/drills")
 PODS = ("chaos/kubernetes", "cluster/gameday/kubernetes")
 SEARCH = ("chaos/search",)
 SWEEP = ("blackstart/sweep",)
-TARGET_FILES = ("chaos/systems/external", "chaos/machines/ssh", "loadgen/clients")
+TARGET_FILES = ("chaos/systems", "chaos/machines/ssh", "loadgen/clients")
 PARTS = (DATABASE, AUDITS, BENCHMARKS, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SEARCH, SWEEP, TARGET_FILES)
 
 COMMON = (
@@ -44,7 +44,7 @@ UNUSED = (
 
 TEST_IMPORT = re.compile(r"\btests((?:\.\w+)+)(?: import (\([^)]*\)|.*))?")
 TEST_PATH = re.compile(r"\btests/(?!plants)[\w/.]*\w")
-MANUAL_PATH = re.compile(r'(?:\bDOCS / "|\bdocs/)([\w.-]*\w)')
+MANUAL_PATH = re.compile(r'(?:\bDOCS / "|\bdocs/)([\w./-]*\w)')
 
 
 class Uses:

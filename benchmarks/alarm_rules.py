@@ -11,12 +11,12 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from canaries.alarms import alarms_for
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import alarms_for
+from canaries.history.series import COARSE_S, KEPT_S, Series
 from canaries.rules.applied import applied
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.file import EXAMPLE, parse
-from canaries.series import COARSE_S, KEPT_S, Series
 
 ZONES = ("a", "b", "c")
 ROUND = ("put", "get", "eget", "update", "delete")

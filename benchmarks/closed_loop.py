@@ -22,7 +22,7 @@ from gevent.pool import Group
 from benchmarks import etcd_requests
 from benchmarks.requests import REQUESTS, Items, trouble
 from loadgen.address import Address, Timeouts
-from loadgen.client import Connection, MaybeSent, NotSent, signers_for
+from loadgen.dynamodb.client import Connection, MaybeSent, NotSent, signers_for
 from loadgen.stats import bucket_of, percentile_ms
 
 TIMEOUTS = Timeouts(connect_s=5.0, answer_s=30.0)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from benchmarks.requests import FILLED, LONG_QUERY, TRANSACTION, Items, collection_part
-from loadgen.translate import filler
+from loadgen.dynamodb.translate import filler
 
 
 def _text(plain: str) -> str:

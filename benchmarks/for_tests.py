@@ -22,7 +22,7 @@ from benchmarks.cell import as_cell, say, spoken
 from benchmarks.closed_loop import Job, Loop
 from benchmarks.cpu import CpuMeter, resident_mb
 from benchmarks.targets import START_LIMIT_S, free_ports
-from loadgen.table import Admin, TableFailed, ensure_table
+from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 
 STARTS: Final = 7
 TURNS: Final = 21

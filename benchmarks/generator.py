@@ -43,7 +43,7 @@ def _drive(home: Path, port: int, seconds: float, profile: str) -> dict[str, Any
     config |= {"secret_key": "SK", "region": "local-1", "table": "bench", "profile": profile, "rate": OFFERED}
     config |= {"history": str(home / "load-a.log"), "stats": str(stats), "control": str(control)}
     (home / "load.json").write_text(json.dumps(config))
-    command = [sys.executable, "-m", "loadgen.driver", "--config", str(home / "load.json")]
+    command = [sys.executable, "-m", "loadgen.dynamodb.driver", "--config", str(home / "load.json")]
     driver = subprocess.Popen(command)
     while not stats.exists() or b'"ready"' not in stats.read_bytes():
         if driver.poll() is not None:

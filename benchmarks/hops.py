@@ -20,8 +20,8 @@ from benchmarks.requests import BATCH, FILLED, QUERIED, SCANNED, TRANSACTION
 from benchmarks.targets import Blackstart, Running
 from cluster.gameday.watch import NodeCalls, placement
 from cluster.runtime.control import Control
-from loadgen.schema import PARTITIONS_TAG
-from loadgen.table import Admin
+from loadgen.dynamodb.schema import PARTITIONS_TAG
+from loadgen.dynamodb.table import Admin
 
 CONCURRENCY = 16
 KEYS = 2000

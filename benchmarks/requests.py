@@ -11,8 +11,8 @@ from random import Random
 from typing import Literal, NamedTuple
 
 from cluster.core.keys import encode_hash
-from loadgen.plan import PlannedOperation, key_name
-from loadgen.translate import body_of, filler
+from loadgen.dynamodb.plan import PlannedOperation, key_name
+from loadgen.dynamodb.translate import body_of, filler
 
 FILLED = 25
 """Items in one request of ``fill``: as many as a batch may have."""

@@ -36,7 +36,7 @@ from benchmarks.cpu import cpu_s, resident_mb
 from benchmarks.subjects import goals
 from benchmarks.targets import Blackstart, Etcd, Moto, Release, Running, Target
 from cluster.runtime import RuntimeFailed
-from loadgen.table import Admin
+from loadgen.dynamodb.table import Admin
 
 ON_REQUEST = ("histories", "endpoints", "page", "checked", "stalls")
 """Parts that take many minutes, and run only if they are named."""

@@ -1,7 +1,7 @@
 """A tiny DynamoDB stand-in over HTTP: enough for the load generator, in a process of its own.
 
-It keeps items in a dictionary, evaluates exactly the conditions that :mod:`loadgen.translate` writes, and can be told
-to misbehave. It measures the generator (the server must cost less than the client) and serves in tests.
+It keeps items in a dictionary, evaluates exactly the conditions that :mod:`loadgen.dynamodb.translate` writes, and can
+be told to misbehave. It measures the generator (the server must cost less than the client) and serves in tests.
 
     python -m benchmarks.standin --port 0 [--secret KEY=SECRET] [--delay 0.1] [--fail 500:InternalServerError]
 

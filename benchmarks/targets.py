@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from loadgen.address import Address
-from loadgen.table import Admin, ensure_table
+from loadgen.dynamodb.table import Admin, ensure_table
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster, Runtime

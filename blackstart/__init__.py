@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from blackstart.history import Anomaly, Call, Model, Undecided
     from blackstart.machine import Machine
     from blackstart.options import Options
-    from blackstart.system import System
+    from blackstart.system import Chart, Summary, System
     from blackstart.workload import Completion, Workload, WorkloadSettings
 
 __all__ = [
@@ -21,6 +21,7 @@ __all__ = [
     "BadClient",
     "Call",
     "Change",
+    "Chart",
     "Checker",
     "Client",
     "Completion",
@@ -43,6 +44,7 @@ __all__ = [
     "Replaced",
     "Result",
     "Spec",
+    "Summary",
     "System",
     "Undecided",
     "Workload",

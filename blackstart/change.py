@@ -1,4 +1,4 @@
-"""The values that faults and machines exchange: a prepared change, its undo, its lease and its observed effect."""
+"""Describes what a fault does to nodes: the change, its undo, the lease after which it expires, and its effect."""
 
 from __future__ import annotations
 

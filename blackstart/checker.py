@@ -31,6 +31,8 @@ class Operation(NamedTuple):
 
 
 class Evidence(NamedTuple):
+    """The records of a run that a checker examines: the load's operations, the timeline and the run's directory."""
+
     operations: Sequence[Operation]
     """In the order of their invocation."""
     events: Sequence[Mapping[str, Any]]

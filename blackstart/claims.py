@@ -74,13 +74,15 @@ class Claim:
 
 
 class Stop(NamedTuple):
-    """Why a command ended early. ``interrupted`` is by a person."""
+    """The reason why a command ended early. ``interrupted`` is by a person."""
 
     word: Literal["aborted", "interrupted"]
     reason: str
 
 
 class Decision(NamedTuple):
+    """A verdict, with the sentence that explains it and the claims that it rests on."""
+
     word: Word
     sentence: str
     claims: list[Claim]

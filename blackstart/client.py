@@ -20,7 +20,7 @@ class DidNotHappen(Exception):
 
 
 class BadClient(Exception):
-    """The plug-in does not keep to the interface, so its history would mean nothing."""
+    """Raised if a client plug-in does not keep to the interface, so that its history would mean nothing."""
 
 
 class Node(NamedTuple):

@@ -1,4 +1,4 @@
-"""Every excuse: a rule by which something that looks like a violation does not refute a claim.
+"""Lists every excuse: a rule by which something that looks like a violation does not refute a claim.
 
 Code that applies one records what it let through, with :meth:`Excuse.of`, and reports show that. Each excuse has a test
 of the nearest case that it must not cover, marked ``@pytest.mark.excuse("ITS-ID")``. The manual's list is generated
@@ -13,7 +13,7 @@ from enum import Enum, unique
 
 @dataclass(frozen=True)
 class Excused:
-    """One use of an excuse, as results store it."""
+    """A record that an apparent violation was let through: which excuse applied, and to what. Results store it."""
 
     excuse: str
     """The id of the :class:`Excuse`."""
@@ -23,7 +23,10 @@ class Excused:
 
 @unique
 class Excuse(Enum):
-    """An excuse, with what it ``covers`` and the nearest case that it does not cover, its ``limit``."""
+    """A rule by which an apparent violation does not refute a claim.
+
+    Each says what it ``covers``, and the nearest case that it does not cover, its ``limit``.
+    """
 
     # Game days.
 
@@ -40,6 +43,11 @@ class Excuse(Enum):
         "The firewall rules of a fault, or any other resource.",
     )
 
+    PLAYERS_RESTART = (
+        "In a drill, Prometheus may be unreadable for a time that ends within 15 s of a node's restart.",
+        "Any other such time, or one that hides whether an expected alert has fired.",
+    )
+
     # Promises of a target file.
 
     LOSS_WINDOW = (
@@ -51,6 +59,11 @@ class Excuse(Enum):
     LAGGING_NODE = (
         "A write that is missed through a read-only node, or one with a weaker model, is not lost.",
         "A write that the final read lacks where writes are taken, or a read that is staler than its node promises.",
+    )
+
+    AFTER_THE_BACKUP = (
+        "A restore may lack a write that was acknowledged after its backup began, or whose `within` had not passed.",
+        "An earlier write, a write after the restore's last step, or a duplicate.",
     )
 
     # Blackstart's database.

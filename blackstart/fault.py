@@ -18,7 +18,7 @@ from blackstart.machine import Machine, Resource
 from blackstart.nodes import Disturbance, GroupView, NodeRef, Pair
 from blackstart.options import Strict
 
-Harm = Literal["none", "cut", "down", "log-damaged"]
+Harm = Literal["none", "cut", "down", "log-damaged", "lost"]
 
 
 class NoOptions(Strict):
@@ -31,7 +31,7 @@ MachineT = TypeVar("MachineT", bound=Machine)
 
 @dataclass(frozen=True, slots=True)
 class Spec:
-    """One action of a playbook, resolved to nodes."""
+    """The details of one injection of a fault: a playbook's action with its options, resolved to the target nodes."""
 
     name: str
     targets: tuple[str, ...]
@@ -48,6 +48,8 @@ class Spec:
     """What the blast-radius guard counts while the fault is active."""
     cue: Callable[[], None] | None = None
     """Waits briefly for the best instant. The nemesis calls it after all preparations, just before the change."""
+    may_be_repaired: bool = False
+    """Whether people may end it early, as in a drill. That is then the result, and no mismatch."""
 
 
 class FaultDescription(ABC, Generic[OptionsT]):
@@ -77,7 +79,7 @@ class FaultDescription(ABC, Generic[OptionsT]):
         self.options: OptionsT = self.takes.model_validate(options)  # type: ignore[assignment]
 
     def harm(self) -> Harm:
-        """How the blast-radius guard counts a target: as down, as cut from its peers, or as unharmed."""
+        """How the blast-radius guard counts a target: as down, cut from its peers, without its data, or unharmed."""
         return "down"
 
     def refusal(self, *, simulated: bool) -> str | None:
@@ -94,6 +96,8 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
 
     requires: ClassVar[tuple[type[Any], ...]] = ()
     """The capabilities that the machine must have."""
+    restriction: ClassVar[str] = ""
+    """Why other machines must not have it, as the rest of a sentence that begins with its name."""
     disturbs: ClassVar[tuple[Resource, ...]] = ("network",)
     """It is refused if other containers share one of these resources with a target."""
     needs_process: ClassVar[bool] = True
@@ -103,7 +107,9 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
     breaks_disk: ClassVar[bool] = False
     """Whether file systems must be mounted again afterwards."""
     permanent: ClassVar[bool] = False
-    """Whether it is never reverted. Its action then has no ``for``."""
+    """Whether what it does to data is never reverted."""
+    outlasts_injection: ClassVar[bool] = False
+    """Whether a permanent fault also has a part that lasts, and is reverted."""
     overrides: ClassVar[bool] = False
     """Whether it may be injected on top of a fault that occupies the same thing, on nodes that Blackstart owns."""
     includes_clients: ClassVar[bool] = False
@@ -142,6 +148,11 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
     def resources(cls) -> tuple[Resource, ...]:
         """The node resources that this fault may disturb, including the process if the fault can end it."""
         return (*cls.disturbs, "process") if cls.ends_process else cls.disturbs
+
+    @classmethod
+    def has_duration(cls) -> bool:
+        """Whether its action has a ``for``."""
+        return cls.outlasts_injection or not cls.permanent
 
     @classmethod
     def suits_external(cls) -> bool:

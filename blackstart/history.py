@@ -1,4 +1,4 @@
-"""A history as the checkers of workloads see it, the models that they check, and what they find."""
+"""The types that workloads' checkers use: the clients' recorded operations, consistency models and anomalies."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ class Level(IntEnum):
 
 
 class Anomaly(NamedTuple):
-    """A violation of a model: its name, a line about it, and the operations that show it."""
+    """A violation of a consistency model: its name, a line about it, and the operations that show it."""
 
     kind: str
     what: str
@@ -84,4 +84,4 @@ class Anomaly(NamedTuple):
 
 
 class Undecided(Exception):
-    """The history neither proves nor refutes the model. The message says why, and what would help."""
+    """Raised if a history neither proves nor refutes a consistency model. The message says why, and what would help."""

@@ -33,7 +33,10 @@ DETAILS_BYTES_MAX = 16 << 10
 
 
 class Write:
-    """One write. It must send :attr:`value` to the application."""
+    """One write that a locustfile declares, so that a game day can read it back.
+
+    The locustfile must send :attr:`value` to the application.
+    """
 
     def __init__(self, value: str, acknowledged: Callable[[dict[str, Any]], None]) -> None:
         self.value = value
@@ -47,6 +50,8 @@ class Write:
 
 
 class Declaration(NamedTuple):
+    """The arguments of one :func:`write`: the Locust user's class, and its methods that read and count the value."""
+
     user: type
     request: str
     read: str

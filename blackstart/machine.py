@@ -98,6 +98,18 @@ class Machine(ABC):
         """The node's current address; empty if it has none."""
         return self.nodes[node].address
 
+    def instance(self, node: str) -> str:
+        """What stands for the node now, such as a container's id. Empty if this machine follows no replacements."""
+        return ""
+
+    def as_of(self, instances: Mapping[str, str]) -> Machine:
+        """The machine that reverts a fault of these instances of the nodes, and leaves their replacements alone."""
+        return self
+
+    def is_gone(self, node: str) -> bool:
+        """Whether the node's instance has been removed, so that nothing can be undone in it."""
+        return False
+
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         """Run a program on a node, for a probe or health check: its exit code and output. Raises TimeoutError."""
         raise PlatformError(f"the machine {self.name} cannot run commands on its nodes")

@@ -1,4 +1,4 @@
-"""Nodes, replication groups and selectors, as plans and faults see them."""
+"""Describes nodes and replication groups to plans and faults, and matches nodes to selectors such as ``az=b``."""
 
 from __future__ import annotations
 

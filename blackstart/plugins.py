@@ -68,7 +68,8 @@ def _own_entry_points() -> metadata.EntryPoints:
         points = metadata.distribution("blackstart").entry_points
     except metadata.PackageNotFoundError:  # as in the image of load drivers, which has only our source
         return metadata.EntryPoints(())
-    if "blackstart.commands" not in points.groups:
+    is_platform_alone = not points  # as in the controller beside a virtual machine's engine
+    if "blackstart.commands" not in points.groups and not is_platform_alone:
         # Updating a checkout does not update its metadata, and the database would be missing without a word.
         print("warning: Blackstart was installed from older files: run 'pip install -e .' again", file=sys.stderr)
     return points

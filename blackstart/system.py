@@ -7,9 +7,31 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from blackstart.machine import Machine, MachineNode
+
+
+class Chart(NamedTuple):
+    """A line chart for the report, which draws it below the faults."""
+
+    title: str
+    series: Mapping[str, Sequence[tuple[float, float]]]
+    """By the name of each line, its points: a time as from ``time.time()``, and a value."""
+    unit: str = ""
+    across: str = ""
+    """What the horizontal axis shows, if not time. Each point then begins with that figure, and no faults are drawn."""
+    logarithmic: bool = False
+    """Whether the vertical axis counts in powers of ten. It leaves out values that are not positive."""
+
+
+class Summary(NamedTuple):
+    """The headline and first chart that a system plug-in gives to a game day's report."""
+
+    headline: str = ""
+    """Shown only if the run has passed."""
+    chart: Chart | None = None
+    """The first chart. In a failed run it follows the timeline of the violation."""
 
 
 class System(ABC):
@@ -42,6 +64,10 @@ class System(ABC):
     def report(self) -> Mapping[str, Sequence[str]]:
         """Further sections of the report, as lines of plain text by title. Called after the load has ended."""
         return {}
+
+    def summary(self) -> Summary:
+        """The report's headline and first chart, unless the playbook has its own. Called after :meth:`report`."""
+        return Summary()
 
     @abstractmethod
     def tear_down(self) -> None:

@@ -53,7 +53,7 @@ class BlackstartError(Exception):
 
 
 class NotRight(AssertionError):
-    """:meth:`Database.check` found a duplicate write, lost write or stale read."""
+    """Raised if :meth:`Database.check` finds a duplicate write, a lost write or a stale read in a test's database."""
 
 
 class FaultLeftIn(UserWarning):

@@ -22,7 +22,7 @@ CONTENDED_KEYS = 8
 
 
 class WorkloadSettings(NamedTuple):
-    """What a game day tells its workload."""
+    """The settings that a game day gives its workload."""
 
     prefix: str = ""
     """Every key must begin with it: checkers take a key to be absent at first, so no two runs may share one."""
@@ -37,7 +37,7 @@ class WorkloadSettings(NamedTuple):
 
 
 class Completion(NamedTuple):
-    """How an operation ended."""
+    """The outcome of one operation of a workload (``ok``, ``fail`` or ``unknown``), with its result or error."""
 
     outcome: Literal["ok", "fail", "unknown"]
     result: Any = None

@@ -1,5 +1,7 @@
-"""Canaries: a client in each zone that continuously probes the database, and the alarms on the probes' results.
+"""Canaries: clients that probe services continuously, and the alarms on their results.
 
-``plan`` decides what a canary tries, ``availability`` counts it in windows, ``alarms`` judges the windows, and
-``alarm_board`` combines the two (all pure); ``driver`` is the process in a zone, ``fleet`` manages all of them.
+:mod:`.orders` says what to probe, :mod:`.driver` is the process that does it, and :mod:`.fleet` manages those
+processes. :mod:`.page` requests a URL. A :mod:`.writer` writes to a :mod:`.store` (a journey or a client), keeps each
+write in its :mod:`.write_log`, and has :mod:`.rechecks` read a sample of them again later. :mod:`.dynamodb` probes a
+DynamoDB endpoint. :mod:`.alarms` judges the probes, and :mod:`.monitor` runs all this for months.
 """

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from canaries.plan import READS, STEPS
+from canaries.dynamodb.plan import READS, STEPS
 from loadgen.address import Timeouts
 from loadgen.fleet import Credentials
 from loadgen.profiles import OpName
@@ -32,7 +32,7 @@ RENEWED = ".renewed-"
 
 
 class CanaryConfigError(ValueError):
-    """The configuration cannot be used; the message says which field and what it should be."""
+    """A canary's configuration cannot be used; the message says which field and what it should be."""
 
 
 class Endpoint(msgspec.Struct, frozen=True):

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from canaries.availability import RECORD_S, overdue_after
+from canaries.alarms.availability import RECORD_S, overdue_after
 from canaries.config import (
     GAME_DAY,
     OWNER,
@@ -24,13 +24,13 @@ from canaries.config import (
     Probing,
     write_credentials,
 )
-from canaries.services.orders import ServiceOrders
+from canaries.orders import ServiceOrders
 from loadgen.fleet import Credentials, Driver, Launcher, log_tail
 from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, parse_probe
 from reports.rundir.tail import Tail
 
-SERVICES_PROGRAM = "canaries.services.driver"
+SERVICES_PROGRAM = "canaries.driver"
 POLL_S = 0.05
 STOP_MARGIN_S = 3.0
 LOG_BYTES_MAX = 1 << 20
@@ -73,7 +73,7 @@ class CanaryFleet:
         probing: Probing = GAME_DAY,
         plant: CanaryPlant | None = None,
         unjudged_s: float = UNJUDGED_S,
-        program: str = "canaries.driver",
+        program: str = "canaries.dynamodb.driver",
         services: ServiceOrders | None = None,
     ) -> None:
         if not zones or not endpoints:

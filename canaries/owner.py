@@ -1,4 +1,4 @@
-"""Tells a canary when nobody judges its probes any more."""
+"""Tells a canary process that the controller or monitor that judges its probes is gone, so that it can stop."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ HEED_S = 1.0
 
 
 class OwnerWatch:
-    """Reads the owner file. :meth:`farewell` is to be called every ``pause_s``.
+    """Polls the owner file, to tell a canary when its controller was replaced or sends no heartbeats.
+
+    :meth:`farewell` is to be called every ``pause_s``.
 
     It counts polls without a change, not time, so a clock step or a paused machine does not stop the canary.
     """

@@ -1,86 +1,106 @@
-"""Judges and records the probes of a DynamoDB endpoint, for real and simulated canaries alike. It sends nothing."""
+"""Defines the exceptions by which a canary's probe of a service fails, and the recorder that logs each probe."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+import re
+import ssl
+import threading
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final, Literal
 
-import msgspec
+from blackstart._shared.credentials import redacted
+from canaries.conditions import Kind
+from canaries.config import CANARY, Endpoint
+from reports.rundir.clock import boot_s
+from reports.rundir.probes import Probe, ProbeLog, ProbeOp
 
-from blackstart._shared.web.timing import Stopwatch
-from canaries.plan import Judged, Round
-from canaries.sources.counts import REFUSALS, result_of
-from loadgen.plan import PlannedOperation
-from loadgen.profiles import OpName
-from loadgen.recording import Exchange
-from loadgen.translate import RecordedOutcome
-from reports.rundir.probes import Probe, ProbeLog
-
-
-@dataclass(eq=False)
-class ProbeRecorder:
-    """The record and the totals of one zone's canary."""
-
-    record: ProbeLog
-    az: str
-    endpoints: Sequence[tuple[str, str]]
-    """The URL and the zone of each."""
-    now_s: Callable[[], float]
-    item_bytes: int
-    indexed: bool
-    excusing: bool = False
-    """Whether client errors and throttles count as available."""
-    sent: int = 0
-    good: int = 0
-
-    def begin(self, current: Round, op: OpName, stopwatch: Stopwatch | None = None) -> ProbeExchange:
-        """Start a round's next probe. With a ``stopwatch``, its phases are recorded too."""
-        return ProbeExchange(self, current, current.operation(op), stopwatch)
-
-    def judge(self, current: Round, operation: PlannedOperation, outcome: RecordedOutcome) -> Judged:
-        """Check an answer against the key's expected value."""
-        return current.key.judge(operation, outcome)
-
-    def take(self, probe: Probe) -> None:
-        """Record a probe. Raises :class:`OSError`."""
-        self.sent += 1
-        self.good += probe.good
-        self.record.append(probe)
+Outcome = Literal["fail", "unknown", "wrong"]
+EXCERPT_BYTES: Final = 200
+_SEARCHED: Final = 8192
+"""Secrets are masked before an answer is cut, since half of one would not be recognized."""
+_TOKEN: Final = re.compile(r"[\w+=-]{20,}")
 
 
-class ProbeExchange(Exchange):
-    """A probe: one attempt at its round's endpoint. Only its first outcome counts, as it may be given up as overdue."""
+class Failure(Exception):
+    """A probe has not succeeded. ``status`` is that of an HTTP answer. The message holds no secret."""
 
-    def __init__(
-        self, recorder: ProbeRecorder, current: Round, operation: PlannedOperation, stopwatch: Stopwatch | None
-    ) -> None:
-        self._began_s = recorder.now_s()
-        super().__init__(operation, recorder.item_bytes, indexed=recorder.indexed, endpoint=current.endpoint)
-        self._recorder = recorder
-        self._round = current
-        self._stopwatch = stopwatch
+    def __init__(self, outcome: Outcome, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.outcome = outcome
+        self.status = status
+        self.answer = ""
+        """See :func:`excerpt`. It is no part of the message, which reaches receivers."""
 
-    def _attempted(self, outcome: RecordedOutcome) -> None:
-        if self.is_over:
-            return
-        self.is_over = True
-        recorder = self._recorder
-        took_ms = (recorder.now_s() - self._began_s) * 1000
-        judged = recorder.judge(self._round, self.operation, outcome)
-        is_excused = recorder.excusing and result_of(*judged) in REFUSALS
-        url, zone = recorder.endpoints[self.endpoint]
-        probe = Probe(
-            boot=round(self._began_s, 4),
-            az=recorder.az,
-            endpoint=url,
-            endpoint_az=zone,
-            op=self.operation.op,  # type: ignore[arg-type]
-            key=self.operation.key,
-            outcome=judged.outcome,  # type: ignore[arg-type]
-            ms=round(took_ms, 2),
-            status=judged.status,
-            error=judged.error,
-            phases_ms=self._stopwatch.phases_ms if self._stopwatch else msgspec.UNSET,
-            excused=is_excused or msgspec.UNSET,
-        )
-        recorder.take(probe)
+
+class SessionExpired(Failure):
+    """The service has answered a write by asking for a login."""
+
+
+class IdUnknown(Failure):
+    """The service has acknowledged a write, but the request that looks up its id has failed."""
+
+
+def excerpt(answer: str, secrets: Iterable[str]) -> str:
+    """The beginning of an answer, without these secrets and without whatever looks like one."""
+    text = redacted(answer[:_SEARCHED], secrets)
+    text = _TOKEN.sub(lambda word: "***" if re.search(r"\d", word[0]) else word[0], text)
+    return text.encode(errors="replace")[:EXCERPT_BYTES].decode(errors="ignore")
+
+
+@contextmanager
+def network_failures(limit_s: float) -> Iterator[None]:
+    """Turn the errors of a connection into a :class:`Failure`."""
+    try:
+        yield
+    except TimeoutError:
+        raise Failure("unknown", f"no answer within {limit_s:g} s") from None
+    except ssl.SSLCertVerificationError as error:
+        raise Failure("fail", f"its certificate is refused: {error.verify_message}") from None
+    except OSError as error:
+        raise Failure("fail", error.strerror or str(error)) from None
+
+
+class Recorder:
+    """Writes a canary's probes, conditions and events to its probe log. Thread-safe."""
+
+    def __init__(self, log: ProbeLog) -> None:
+        self.sent = 0
+        self.good = 0
+        self._log = log
+        self._lock = threading.Lock()
+        self._conditions: dict[tuple[str, Kind], str] = {}
+
+    @contextmanager
+    def probe(self, endpoint: Endpoint, op: ProbeOp, key: str = "") -> Iterator[dict[str, Any]]:
+        """Record the block as a probe, also if it raises a :class:`Failure`. It gets a mapping for further fields."""
+        began_s = boot_s()
+        fields: dict[str, Any] = {"op": op, "key": key, "outcome": "ok"}
+        try:
+            yield fields
+        except Failure as failure:
+            fields.update(outcome=failure.outcome, error=str(failure), status=failure.status)
+            if failure.answer:
+                fields["answer"] = failure.answer
+            self._record(endpoint, began_s, fields)
+            raise
+        self._record(endpoint, began_s, fields)
+
+    def _record(self, endpoint: Endpoint, began_s: float, fields: dict[str, Any]) -> None:
+        took_ms = round((boot_s() - began_s) * 1000, 2)
+        place: dict[str, Any] = {"az": CANARY, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
+        probe = Probe(boot=round(began_s, 4), ms=took_ms, **place, **fields)
+        with self._lock:
+            self.sent += 1
+            self.good += probe.good
+            self._log.append(probe)
+
+    def condition(self, endpoint: str, kind: Kind, why: str) -> None:
+        """Record that a condition holds, or with an empty ``why`` that it does not, unless that is known."""
+        if self._conditions.get((endpoint, kind)) != why:
+            self._conditions[endpoint, kind] = why
+            self.event("condition", endpoint=endpoint, kind=kind, why=why)
+
+    def event(self, event: str, **fields: Any) -> None:
+        with self._lock:
+            self._log.append({"event": event, "boot": boot_s(), **fields})

@@ -1,7 +1,7 @@
 """``python -m canaries.through_client --config FILE``: a canary that probes a system through a client plug-in.
 
-It keeps the record of :mod:`canaries.driver`, so the same alarms judge it. A round writes a key and reads it back;
-every node has one in each interval, and none waits for another. Client and addresses come from the load's orders.
+It keeps the record of :mod:`canaries.dynamodb.driver`, so the same alarms judge it. A round writes a key and reads it
+back; every node has one in each interval, and none waits for another. Client and addresses come from the load's orders.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from pathlib import Path
 from blackstart.client import Invocation
 from blackstart.workload import WorkloadSettings
 from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
-from canaries.plan import Round, Rounds
+from canaries.dynamodb.plan import Round, Rounds
 from loadgen.arrivals import Arrivals, evenly
-from loadgen.custom.encoding import RegisterEncoding
-from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
-from loadgen.custom.plugin import ClientThread, load_client
-from loadgen.custom.recorder import ORDERS_VARIABLE, read_orders
-from loadgen.translate import RecordedOutcome
+from loadgen.dynamodb.translate import RecordedOutcome
+from loadgen.encoding import RegisterEncoding
+from loadgen.loop import Lane, Loop, stop_on_sigterm
+from loadgen.plugin import ClientThread, load_client
+from loadgen.recorder import ORDERS_VARIABLE, read_orders
 from loadgen.workloads.register import Register
 from reports.rundir.clock import boot_s
 from reports.rundir.history import UNTOLD

@@ -7,8 +7,8 @@ from typing import Final
 
 from canaries.config import Endpoint
 from canaries.sources.counts import REFUSALS, result_of
+from loadgen.dynamodb.translate import API
 from loadgen.profiles import OpName
-from loadgen.translate import API
 from reports.phrases import listed, span
 from reports.rundir.probes import Probe
 
@@ -33,6 +33,8 @@ class Trouble:
         """The last error of each that refused or throttled."""
         self.errors: dict[str, str] = {}
         """The last error of each, of any kind."""
+        self.failing: set[str] = set()
+        """Those whose newest probe has failed."""
         self._asked_s: dict[str, float] = {}
         self._answered_s: dict[str, float] = {}
 
@@ -40,6 +42,10 @@ class Trouble:
         """Record when a probe's endpoint was last probed and answered, and any refusal; an error is an answer too."""
         az, at_s = probe.endpoint_az, probe.boot
         self._asked_s[az] = max(at_s, self._asked_s.get(az, at_s))
+        if at_s == self._asked_s[az]:
+            self.failing.discard(az)
+            if not probe.good:
+                self.failing.add(az)
         if self._answered_s.setdefault(az, at_s) < at_s and (probe.status or probe.good):
             self._answered_s[az] = at_s
         if probe.error and not probe.good:
@@ -52,6 +58,7 @@ class Trouble:
         for name in self._asked_s.keys() - endpoints:
             for known in (self.refusals, self.errors, self._asked_s, self._answered_s):
                 known.pop(name, None)
+            self.failing.discard(name)
 
     def silent(self, each: str, begin_s: float) -> dict[str, str]:
         """A message for each silent endpoint. Time before ``begin_s`` (boot clock) does not count."""

@@ -1,4 +1,4 @@
-"""What the actions of playbooks have in common, as written and as planned, and how a system adds its own.
+"""The base classes of playbook actions, their planned form, and the lookup of actions that a system adds.
 
 It is outside :mod:`chaos.playbook`, which imports the systems' actions to build the schema.
 """
@@ -42,6 +42,8 @@ class Planned(NamedTuple):
 
 
 class BaseAction(Strict):
+    """The fields that every action of a playbook has."""
+
     name: str = Field(default="", max_length=100, description="its name in the report")
     at: Duration = Field(default=0.0, description="from the start of the method")
 
@@ -81,9 +83,17 @@ class SystemAction(BaseAction):
         return nodes
 
 
+OF_THE_PLATFORM = {
+    "restore-backup": "chaos.playbook.rehearsals:RestoreBackupAction",
+    "upgrade": "chaos.playbook.rehearsals:UpgradeAction",
+    "surge": "chaos.playbook.rehearsals:SurgeAction",
+}
+"""Those for a user's system. Our database has a subclass of the surge, with more options."""
+
+
 @cache
 def system_actions() -> Mapping[str, type[SystemAction]]:
-    return ByName(shipped("action"))
+    return ByName(OF_THE_PLATFORM | shipped("action"))
 
 
 def with_added(nodes: Sequence[NodeRef], actions: Iterable[Planned]) -> list[NodeRef]:

@@ -18,6 +18,11 @@ from blackstart.errors import ExitCode, InputError, Interrupted, PlatformError
 from chaos.commands.registry import commands
 from chaos.exits import exit_code_of
 
+DESCRIPTION = (
+    "Break your system on purpose, and prove what survived: "
+    "game days, continuous canaries, and dashboards of customer-facing alarms."
+)
+
 
 class LazyGroup(TyperGroup):
     """A group whose commands are imported when they are called, not when they are listed."""
@@ -90,7 +95,7 @@ def load_command(name: str) -> Any:
 app = typer.Typer(
     cls=LazyGroup,
     name="blackstart",
-    help="Game days for your own system: pull the plug, and prove what survived.",
+    help=DESCRIPTION,
     no_args_is_help=False,
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
@@ -112,7 +117,7 @@ def root(
         bool, typer.Option("--version", callback=show_version, is_eager=True, help="Print the version.")
     ] = False,
 ) -> None:
-    """Game days for your own system: pull the plug, and prove what survived."""
+    """List the commands if none is given."""
     if ctx.invoked_subcommand is None:
         lines = [ctx.get_usage()]
         for section, listed in groupby(commands().items(), key=lambda item: item[1].section):

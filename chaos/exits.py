@@ -1,4 +1,4 @@
-"""Error messages and exit codes of commands.
+"""Turns a command's exception into an error message for the user and an exit code.
 
 Exit codes are :class:`blackstart.errors.ExitCode`. An exception with an integer ``exit_code`` is printed as one
 error; anything else is a defect of ours: exit code 4, and the traceback with ``BLACKSTART_DEBUG=1``.

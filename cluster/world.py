@@ -148,6 +148,10 @@ class ObjectFailed(Exception):
     """The object store did not answer, or refused. A put may have happened all the same."""
 
 
+class ObjectStoreFull(ObjectFailed):
+    """The object store refused a put for lack of room. It still serves reads and removals."""
+
+
 class ObjectStore(Protocol):
     """A flat store of immutable objects, as S3 is. Names are like paths; every call raises :class:`ObjectFailed`."""
 

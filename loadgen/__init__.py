@@ -1,6 +1,6 @@
-"""Traffic for game days: pure operation plans, an open-model arrival schedule, and the drivers that carry them out.
+"""Load for game days and canaries: sends operations at a steady rate, and records them in a history.
 
-:mod:`loadgen.plan`, :mod:`loadgen.distributions`, :mod:`loadgen.arrivals`, :mod:`loadgen.translate`,
-:mod:`loadgen.endpoints` and :mod:`loadgen.stats` are pure: no clock, no socket, no global randomness. The Locust driver
-(:mod:`loadgen.driver`) runs them on real time; the simulator runs the same objects on virtual time.
+:mod:`.driver` plays a workload of :mod:`.workloads` through a client of :mod:`.clients` or a plug-in. :mod:`.urls`
+requests URLs, :mod:`.journey` plays journeys, and :mod:`.locust_recorder` records a user's locustfile. The load on a
+DynamoDB endpoint is in :mod:`.dynamodb`. Each runs in a process of its own, and all write the same files.
 """

@@ -91,6 +91,8 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
+    """An HTTP proxy: its address, and the headers to send to it."""
+
     address: Address
     headers: str = field(repr=False)
     """With the password, if there is one."""

@@ -1,4 +1,4 @@
-"""When operations arrive: an open model, in which arrivals do not wait for answers.
+"""Schedules when a load's operations are due, in an open model: new ones do not wait for earlier answers.
 
 Users of a real service do not slow down because it does; a closed loop would, and would hide the very outage that a
 game day measures (coordinated omission). So arrival times are fixed in advance by a seed and a :class:`LoadCurve`,

@@ -1,4 +1,4 @@
-"""Which key the next operation touches. Pure and seeded by the caller's ``random.Random``."""
+"""Key distributions, which choose the key of the next operation. Pure, seeded by the caller's ``random.Random``."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from loadgen.surges import divided
+from loadgen.dynamodb.surges import divided
 from reports.rundir.clock import boot_s
 from reports.rundir.layout import replace_file
 
@@ -64,7 +64,7 @@ class Credentials:
 
 
 class LoadFleet:
-    """Runs one load driver per zone. ``load`` has the fields of :class:`loadgen.config.LoadConfig` that all share.
+    """Runs one load driver per zone. ``load`` has the fields of ``LoadConfig`` that all share.
 
     ``rate`` and ``users`` are those of the whole fleet and are divided; a sweep (``mode``) divides the keys and gives
     every zone all ``users``. Files go to ``run``/load and ``run``/history; the secret key stays there only until the
@@ -95,7 +95,7 @@ class LoadFleet:
         for index, zone in enumerate(self.zones):
             config = self._file(zone.az, "json")
             replace_file(config, msgspec.json.encode(self._config(index, zone)))
-            argv = ["python", "-m", "loadgen.driver", "--config", str(config)]
+            argv = ["python", "-m", "loadgen.dynamodb.driver", "--config", str(config)]
             log = self._file(zone.az, "log")
             self._drivers[zone.az] = launcher(zone.az, argv, mounts=[self.run], log=log)
 

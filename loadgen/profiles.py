@@ -1,4 +1,4 @@
-"""Named mixes of operations. A profile is data; :mod:`loadgen.plan` turns it into operations."""
+"""Named mixes of operations. A profile is data; :mod:`loadgen.dynamodb.plan` turns it into operations."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ class Profile:
     keys: int = 1000
     aliases: tuple[str, ...] = field(default=())
     indexed: bool = False
-    """Whether its table has secondary indexes, see :mod:`loadgen.schema`."""
+    """Whether its table has secondary indexes, see :mod:`loadgen.dynamodb.schema`."""
     encrypted: bool = False
     """Whether its table is encrypted with a customer's key."""
     streamed: bool = False
     """Whether its table has a stream, which game days read and judge."""
     workload: str = ""
-    """What its transactions are about, see :mod:`loadgen.transactions`; empty: it has none."""
+    """What its transactions are about, see :mod:`loadgen.dynamodb.transactions`; empty: it has none."""
 
     def __post_init__(self) -> None:
         if not self.weights or any(weight <= 0 for weight in self.weights.values()):

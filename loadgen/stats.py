@@ -1,4 +1,4 @@
-"""Counters and latencies per second: what a live display and the report's timeline read.
+"""Counts a load's operations and latencies for each second, for the live display and the report's timeline.
 
 Latencies go into power-of-two buckets with :data:`SUB` linear steps each (at most 12 % wide): a record costs 0.3 µs,
 and histograms of several workers add up. Pure; times in nanoseconds, results in milliseconds.
@@ -12,6 +12,9 @@ from typing import Any, Literal
 
 SUB_BITS = 3
 SUB = 1 << SUB_BITS
+ROUTES_MAX = 40
+"""In one second. A locustfile may give every id a route of its own."""
+OTHER_ROUTES = "other routes"
 OutcomeName = Literal["ok", "fail", "unknown"]
 
 
@@ -131,3 +134,34 @@ class LoadSecond:
             latency=Counter(dict(map(tuple, packed["latency"]))),
             surges=Counter(packed["surges"]),
         )
+
+
+@dataclass(slots=True)
+class RouteCount:
+    """The numbers of good and bad answers of one route.
+
+    ``good_ms`` is the time that the good answers took together, and ``error`` is the latest.
+    """
+
+    good: int = 0
+    bad: int = 0
+    good_ms: float = 0.0
+    error: str = ""
+
+
+class RouteSecond:
+    """One second of a user's own load by route, or by the operation of their client."""
+
+    def __init__(self) -> None:
+        self.counts: dict[str, RouteCount] = {}
+
+    def complete(self, route: str, latency_ns: int, error: str | None) -> None:
+        if route not in self.counts and len(self.counts) >= ROUTES_MAX:
+            route = OTHER_ROUTES
+        count = self.counts.setdefault(route, RouteCount())
+        if error is None:
+            count.good += 1
+            count.good_ms = round(count.good_ms + latency_ns / 1e6, 2)
+        else:
+            count.bad += 1
+            count.error = error

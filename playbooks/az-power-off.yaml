@@ -1,4 +1,4 @@
-# A game day as data. Every field but 'title' and 'method' has a default; docs/reference/playbooks.md has them all.
+# A game day as data. Every field but 'title' and 'method' has a default; docs/reference/fields/playbooks.md has them all.
 # `blackstart plan az-power-off` prints what this one would do, touching nothing.
 version: 1
 title: A zone loses power under load

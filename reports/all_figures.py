@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from reports.figures import FIGURES, NOT_RECORDED, Figure, FigureValue, of_check
+from reports.figures import DRILL_FIGURES, FIGURES, NOT_RECORDED, Figure, FigureValue, of_check
 from reports.phrases import latency, percent, seconds
 from reports.rundir import CanarySummary, Verdict
 
@@ -37,6 +37,8 @@ def all_figures(a: Verdict, b: Verdict) -> Iterator[Figure]:
     """Yield the metrics and checks on which two runs are compared: all that either has, in report order."""
     for name in dict.fromkeys(check.name for verdict in (a, b) for check in verdict.checks):
         yield of_check(name)
+    if a.incident is not None or b.incident is not None:
+        yield from DRILL_FIGURES
     yield _figure("load: availability", lambda verdict: verdict.availability.overall, percent, "availability")
     for zone in sorted(a.availability.by_az.keys() | b.availability.by_az.keys()):
         yield _figure(f"load: availability, zone {zone}", _of_zone(zone), percent)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 from reports.checkers.plug_ins import installed
 from reports.checkers.registry import checks
+from reports.drill.account import Account
 from reports.judge import Evidence, gather, judge
 from reports.render.junit import junit
 from reports.render.page import render
+from reports.render.postmortem import postmortem
 from reports.rundir import CheckResult, RunDir, RunDirError, Verdict
 
 
@@ -29,10 +32,13 @@ def conclude(
 
 
 def publish(evidence: Evidence, verdict: Verdict) -> None:
-    """Write ``junit.xml`` and ``report.html`` for a verdict."""
+    """Write ``junit.xml`` and ``report.html`` for a verdict, and a drill's ``postmortem.md``."""
     run = evidence.run
     run.junit.write_bytes(junit(verdict))
     run.report.write_text(render(evidence, verdict), encoding="utf-8")
+    if verdict.incident is not None:
+        account = Account(evidence.plan, verdict, verdict.incident, evidence.events, evidence.entries)
+        run.postmortem.write_text(postmortem(account), encoding="utf-8")
 
 
 def unrepeatable(run: RunDir) -> list[CheckResult]:
@@ -49,3 +55,10 @@ def stored_verdict(run: RunDir) -> Verdict:
     if verdict is None:
         raise RunDirError(f"{run.path} has no verdict.json; `blackstart recheck {run.path}` judges it")
     return verdict
+
+
+def publish_entries(path: Path) -> None:
+    """Bring the report and the post-mortem draft of a drill that has ended up to date with its timeline."""
+    if (path / "verdict.json").exists():
+        run = RunDir.open(path)
+        publish(gather(run), stored_verdict(run))

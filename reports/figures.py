@@ -1,4 +1,4 @@
-"""The key figures of a run, and the listing of stored runs.
+"""Lists stored runs, and reads from each the key figures by which runs are compared, such as recovery times.
 
 `blackstart compare` and `blackstart trend` both read runs here, from ``verdict.json`` alone. Runs of every release
 open: what one did not record has no number, and a text that says so.
@@ -7,18 +7,29 @@ open: what one did not record has no number, and a text that says so.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from reports.phrases import latency, percent, seconds
-from reports.render.chain import STEPS
+from reports.drill.steps import STEPS as RESPONSE_STEPS
+from reports.drill.steps import ResponseStep
+from reports.phrases import latency, percent, seconds, span
 from reports.review.alarms import mistakes
 from reports.rundir import Recovery, RunDir, RunDirError, Verdict
 
 NOT_RECORDED = "not recorded"
 NOT_IN_THIS_RUN = "not in this run"
+STEPS = (
+    ("detected", "Detected", "always healthy"),
+    ("writes", "Writes back", "never stopped"),
+    ("copies", "Three durable copies", "never fewer"),
+    ("whole", "Fully replicated", "all along"),
+)
+"""The steps of a recovery: their field, their title, and what is said where the partition never lost it."""
+PLACEHOLDER = re.compile(r"\{(\w+)\}")
+"""The key of a figure in a playbook's headline."""
 
 
 class FigureValue(NamedTuple):
@@ -81,6 +92,8 @@ def _p99(verdict: Verdict) -> FigureValue:
 
 
 def _lost(verdict: Verdict) -> FigureValue:
+    if verdict.incident is not None:
+        return _known(verdict.incident.lost_writes, "{:,}".format)
     check = next((check for check in verdict.checks if check.name == "durability"), None)
     if check is None or check.result == "skipped":
         return FigureValue(None, NOT_RECORDED)
@@ -169,6 +182,21 @@ def _elections(needless: bool) -> Callable[[Verdict], FigureValue]:
     return read
 
 
+def _response(step: ResponseStep, verdict: Verdict) -> FigureValue:
+    incident = verdict.incident
+    if incident is None or incident.harm_s is None:
+        return FigureValue(None, NOT_RECORDED)
+    if (took_s := step.took_s(incident)) is not None:
+        return FigureValue(took_s, span(took_s))
+    if not step.is_measured(incident):
+        return FigureValue(None, NOT_RECORDED)
+    return FigureValue(math.inf if incident.is_over else None, NOT_IN_THIS_RUN)
+
+
+def _failed(verdict: Verdict) -> FigureValue:
+    return _known(verdict.incident.failed if verdict.incident else None, "{:,}".format)
+
+
 _MARGINS = {"detected": (0.25, 2.5), "writes": (0.25, 0.5), "copies": (0.25, 1.0), "whole": (0.1, 3.0)}
 """``share`` and ``least`` of each link of the chain. A disk that fills up shows some seconds sooner or later, and
 most of the time until full replication is the fault's duration."""
@@ -185,3 +213,28 @@ FIGURES = (
     *(Figure(f"alarms_{kind}", f"alarms {kind}", _alarms(kind)) for kind in ("early", "late", "missed", "false")),
 )
 """All figures, in the order of the table. Margins are what runs of one playbook with different seeds need."""
+RESPONSE_FIGURES = tuple(
+    Figure(f"time_to_{step.key}", step.title.lower(), partial(_response, step), share=0.25, least=5.0)
+    for step in RESPONSE_STEPS
+)
+DRILL_FIGURES = (*RESPONSE_FIGURES, Figure("failed_requests", "requests failed in the incident", _failed, 0.25, 10))
+FIGURES_BY_KEY = {figure.key: figure for figure in (*FIGURES, *DRILL_FIGURES)}
+
+
+def figures_of(*verdicts: Verdict) -> tuple[Figure, ...]:
+    """Those on which these runs are compared."""
+    if any(verdict.incident is not None for verdict in verdicts):
+        return (*DRILL_FIGURES, *FIGURES)
+    return FIGURES
+
+
+def with_figures(text: str, verdict: Verdict) -> str:
+    """Replace each placeholder with the figure that the run has measured."""
+
+    def measured(match: re.Match[str]) -> str:
+        figure = FIGURES_BY_KEY.get(match[1])
+        if figure is None:  # of a later release
+            return NOT_RECORDED
+        return figure.read(verdict).text
+
+    return PLACEHOLDER.sub(measured, text)

@@ -1,4 +1,4 @@
-"""From a run directory to a verdict.
+"""Judges a run: computes the verdict from its directory.
 
 Everything is read from the directory, so ``blackstart run`` and ``blackstart recheck`` judge alike. This module
 measures and checks; :mod:`reports.run_claims` turns the results into claims and the verdict.
@@ -16,13 +16,17 @@ from dataclasses import dataclass, field
 import msgspec
 
 from blackstart.claims import Claim, excused_by
+from blackstart.excuses import Excuse
 from reports import canaries, expectations, metrics, wording
 from reports.alerts import expectations as alert_expectations
 from reports.alerts.grading import review
-from reports.alerts.timeline import watched_in
+from reports.alerts.timeline import Watched, watched_in
+from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.evidence import History
-from reports.checkers.journey import NAME as JOURNEY
 from reports.checkers.registry import run_checks
+from reports.drill import expectations as response_expectations
+from reports.drill.incident import Sources, incident_in
+from reports.drill.secrecy import is_drill
 from reports.pressure import HostPressure
 from reports.run_claims import decided
 from reports.rundir import (
@@ -41,6 +45,7 @@ from reports.rundir import (
     read_ledger,
     read_probes,
 )
+from reports.rundir.entries import Entry, read_entries
 from reports.rundir.history import JOURNEYS, truncations
 from reports.rundir.host import HostSample, read_host_samples
 from reports.system_report import SystemReport, system_report_type
@@ -64,6 +69,7 @@ class Evidence:
     system: SystemReport
     host: list[HostSample] = field(default_factory=list)
     """Empty in simulated runs, in older ones, and without Linux's ``/proc``."""
+    entries: list[Entry] = field(default_factory=list)
 
     @property
     def seconds(self) -> float:
@@ -105,6 +111,7 @@ def gather(run: RunDir) -> Evidence:
         probes,
         system_report_type(plan)(run, events, load, history.start_ns),
         read_host_samples(run.host),
+        read_entries(run.path),
     )
 
 
@@ -174,8 +181,19 @@ def judge(
         damage=_ledger(evidence.run),
         alerts=None if watched is None else review(watched, faults, evidence.load, evidence.start_ns),
     )
+    if is_drill(plan):
+        draft = _with_incident(draft, evidence, watched)
     verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, draft, reason)), accepted)
     return msgspec.structs.replace(verdict, why=_explanation(verdict, busy))
+
+
+def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None) -> Verdict:
+    sources = Sources(evidence.events, evidence.entries, evidence.load, evidence.skipped, evidence.start_ns)
+    incident = incident_in(sources, draft)
+    response = list(response_expectations.grade(evidence.plan.expect.get("response", {}), incident, watched))
+    if draft.ended != "completed":
+        response = [_cut_short(promise, draft.ended) for promise in response]
+    return msgspec.structs.replace(draft, incident=incident, expect=[*response, *draft.expect])
 
 
 def _explanation(verdict: Verdict, busy: str) -> list[str]:
@@ -186,7 +204,7 @@ def _explanation(verdict: Verdict, busy: str) -> list[str]:
     quiet = [promise for promise in verdict.expect if promise.result == "ok" and promise.name.endswith("stays quiet")]
     why += [f"{promise.name}, but {promise.why}." for promise in quiet if promise.why]
     if busy:
-        why.append(f"Latency and availability may have suffered from the host: {busy}.")
+        why.append(f"{wording.BUSY_HOST}: {busy}.")
     return why
 
 
@@ -203,13 +221,25 @@ def _gaps(evidence: Evidence, draft: Verdict, reason: str) -> Iterator[Claim]:
     """The untested claims about the run as a whole."""
     if any(event.get("event") == "run" and event.get("unsteady") for event in evidence.events):
         yield Claim("steady-state", "untested", reason)
-    if draft.alerts is not None and draft.alerts.unread:
-        yield Claim("alerts", "untested", f"the alerts were not watched throughout: {draft.alerts.unread[0]}")
+    yield from _unwatched_alerts(evidence.events)
     # A line of the timeline that is lost may be the one that says what failed.
     for problem in evidence.event_problems:
         if problem.startswith(evidence.run.events.name):
             yield Claim("timeline", "untested", f"part of the timeline cannot be read: {problem}")
             return
+
+
+def _unwatched_alerts(events: Sequence[Event]) -> Iterator[Claim]:
+    watched = watched_in(events)
+    if watched is None or not watched.gaps:
+        return
+    restarts_s = [event["t"] for event in events if event.get("event") == "restart"]
+    unexplained = [gap for gap in watched.gaps if not any(gap.ends_with_restart(at_s) for at_s in restarts_s)]
+    text = f"the alerts were not watched throughout: {(unexplained or watched.gaps)[0].text}"
+    if unexplained:
+        yield Claim("alerts", "untested", text)
+    else:
+        yield Claim("alerts", "untested", text, excused=(Excuse.PLAYERS_RESTART.of(text),), excluded=True)
 
 
 def _ledger(run: RunDir) -> list[DamageEntry]:

@@ -1,7 +1,7 @@
-"""Figures from a run's history and events: rates, latency, availability, and how the cluster took each fault.
+"""Computes a run's request rates, latency, availability and recovery from each fault, from its history and events.
 
 An operation is *good* when it succeeded or its condition rightly failed; availability is the share of good ones among
-all that were sent. The closing sweep (``final``) is part of no figure. Latency counts from the intended send time, so
+all that were sent. The final reads (``final``) are part of no figure. Latency counts from the intended send time, so
 that a client that had to wait for a stuck one does not hide the wait (coordinated omission).
 """
 
@@ -40,7 +40,7 @@ SLOW_S = 0.25
 ANSWERS_ONLY = frozenset({"api-fault", "surge", "restore"})
 """Kinds of faults that hit nothing but answers to clients: no partition loses a copy or a leader by them."""
 
-WITHOUT_RECOVERY = frozenset({"bit-rot", "deploy", "restore"})
+WITHOUT_RECOVERY = frozenset({"bit-rot", "deploy", "restore", "restore-backup", "upgrade"})
 """Kinds of faults that have checks of their own in place of a recovery time."""
 
 

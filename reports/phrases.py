@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Container, Sequence
+from collections.abc import Collection, Container, Sequence
 from datetime import UTC, datetime
 
 from blackstart._shared.phrases import counted as counted
@@ -29,6 +29,32 @@ def agreeing(subject: str, verb: str) -> str:
     first, _, rest = verb.partition(" ")
     first = {"was": "were", "is": "are", "has": "have", "suffers": "suffer"}.get(first, first)
     return " ".join(filter(None, [subject, first, rest.replace("its disk", "their disks")]))
+
+
+def capitalised(text: str, names: Collection[str] = ()) -> str:
+    """Begin a text with a capital, unless its first word is one of ``names``, or like ``storage-a1`` or ``db:``."""
+    first_word = text.partition(" ")[0]
+    if first_word in names or not first_word.removesuffix(",").isalpha():
+        return text
+    return text[0].upper() + text[1:]
+
+
+def sentence(clause: str) -> str:
+    """Make a clause a sentence."""
+    return capitalised(clause.rstrip(".")) + "."
+
+
+def printable(text: str) -> str:
+    """Replace line breaks and control characters with spaces."""
+    return "".join(character if character.isprintable() else " " for character in text)
+
+
+def truncated(text: str, characters: int) -> str:
+    """Cut a text to at most so many characters, between words if there are any."""
+    if len(text) <= characters:
+        return text
+    kept = text[: characters - 1]
+    return (kept.rpartition(" ")[0] or kept).rstrip(",;:") + "…"
 
 
 def seconds(value: float) -> str:

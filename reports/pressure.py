@@ -37,6 +37,16 @@ class HostPressure:
             f"{seconds(within[0].begin_s)} and {seconds(within[-1].end_s)} (the limit is {whole_percent(SHARE_MAX)})"
         )
 
+    def periods(self) -> list[Period]:
+        """The periods of contention, without those that directly follow another."""
+        periods: list[Period] = []
+        for sample in self._samples:
+            begin_s = sample.begin_s
+            if periods and periods[-1][1] >= begin_s:
+                begin_s, _ = periods.pop()
+            periods.append((begin_s, sample.end_s))
+        return periods
+
     def covers(self, period: Period) -> bool:
         """Whether every moment of the period was during, or just after, CPU contention on the host."""
         reached, end_s = period

@@ -14,7 +14,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from reports.figures import FIGURES, Figure, FigureValue, failed_checks, stored
+from reports.figures import Figure, FigureValue, failed_checks, figures_of, stored
 from reports.phrases import listed, shortened, span
 from reports.rundir import FaultRecord, LoadPlan, Plan, RunDir, RunDirError, Verdict
 
@@ -46,7 +46,7 @@ def compare(
     if "passed" in (a.verdict, b.verdict) and not judged:
         judged = "worse" if a.verdict == "passed" else "better"
     rows = [ComparedFigure("verdict", "verdict", FigureValue(None, a.verdict), FigureValue(None, b.verdict), judged)]
-    for figure in (*failed_checks(a, b), *FIGURES) if figures is None else figures:
+    for figure in (*failed_checks(a, b), *figures_of(a, b)) if figures is None else figures:
         one, two = figure.read(a), figure.read(b)
         change: Change = ""
         if figure.exact or (judged_all and (not figure.erratic or len(like_a) >= LIKE_MIN)):
@@ -96,9 +96,15 @@ _LOAD = tuple(field.name for field in msgspec.structs.fields(LoadPlan) if field.
 def other_faults(a: Verdict, b: Verdict) -> str:
     """Describe the faults of two runs if they differ, else return "". Targets of the same role count as equal."""
     one, two = ([fault for fault in verdict.faults if fault.injected_s is not None] for verdict in (a, b))
-    if len(one) == len(two) and all(map(_same, one, two)):
+    # How long a drill's fault has lasted is its result.
+    is_same = _same_name if a.incident and b.incident else _same
+    if len(one) == len(two) and all(map(is_same, one, two)):
         return ""
     return " / ".join(shortened([_told(fault) for fault in faults]) or "none" for faults in (one, two))
+
+
+def _same_name(a: FaultRecord, b: FaultRecord) -> bool:
+    return (a.name, a.kind) == (b.name, b.kind)
 
 
 def _same(a: FaultRecord, b: FaultRecord) -> bool:

@@ -13,7 +13,7 @@ import msgspec
 
 from blackstart.claims import Claim, Stop, as_id, decide
 from reports import wording
-from reports.rundir import CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
+from reports.rundir import CheckResult, Expectation, FaultRecord, Plan, Verdict
 from reports.rundir.verdict import STATES
 
 SKIPPED_SHARE_MAX = 0.5
@@ -64,7 +64,7 @@ def _claims(draft: Verdict, plan: Plan, reason: str, gaps: Sequence[Claim]) -> I
     yield from _of_results(draft)
     for name in plan.extra.get("left_out", ()):
         yield Claim(name, "untested", "the playbook or a flag leaves it out", excluded=True)
-    for claim in (*_of_load(plan, draft.load), *_of_faults(draft.faults), *_of_system(draft)):
+    for claim in (*_of_load(plan, draft), *_of_faults(draft.faults), *_of_system(draft)):
         if claim.state == "untested" and draft.ended != "completed":
             claim = replace(claim, stopped=True)
         yield claim
@@ -92,7 +92,8 @@ def _of_results(draft: Verdict) -> Iterator[Claim]:
         yield Claim(as_id(result.name), STATES[result.result], text, evidence, tuple(result.excused))
 
 
-def _of_load(plan: Plan, load: LoadSummary) -> Iterator[Claim]:
+def _of_load(plan: Plan, draft: Verdict) -> Iterator[Claim]:
+    load = draft.load
     offered = load.offered_per_second or 0.0
     arrivals = load.operations + load.skipped
     if offered < plan.load.floor:
@@ -100,7 +101,11 @@ def _of_load(plan: Plan, load: LoadSummary) -> Iterator[Claim]:
         yield Claim("load:offered", "untested", why, load.operations)
     elif load.operations:
         yield Claim("load:offered", "held", evidence=load.operations)
-    if load.skipped > SKIPPED_SHARE_MAX * arrivals:
+    # What a drill's incident has kept from being sent is part of its impact.
+    unexplained = load.skipped - (draft.incident.unsent if draft.incident else 0)
+    # A ramp to saturation is meant to end with more arrivals than the system takes.
+    unexplained -= sum(check.counts.get("unsent-at-saturation", 0) for check in draft.checks)
+    if unexplained > SKIPPED_SHARE_MAX * arrivals:
         why = f"{load.skipped} of {arrivals} arrivals were never sent: the system stalled, or the load needs more users"
         yield Claim("load:sent", "untested", why, load.operations)
 

@@ -1,4 +1,7 @@
-"""What a system that knows its own partitions and leaders adds to the verdict and the report of a run."""
+"""The plug-in interface by which a system adds its own data, such as leader changes, to a run's verdict and report.
+
+It is for systems that know their own partitions and leaders.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +10,15 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from blackstart._shared.by_name import ByName
 from blackstart.plugins import shipped
+from blackstart.system import Summary
 from reports import metrics
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict
+from reports.rundir.logs import LogLine, read_log_lines
+from reports.rundir.summary import recorded_summary
 
 if TYPE_CHECKING:
     from reports.render.charts import Axis
+    from reports.render.layout import Section
 
 
 class Failover(NamedTuple):
@@ -23,16 +30,17 @@ class Failover(NamedTuple):
 
 
 class Sections(NamedTuple):
-    """HTML for the report, by its place in the page, and the style sheet that goes with it."""
+    """A system's own sections of the report, and the style sheet that goes with them."""
 
-    after_timeline: str = ""
-    after_faults: str = ""
-    after_checks: str = ""
+    sections: Sequence[Section] = ()
     style: str = ""
 
 
 class SystemReport:
-    """Base class of the entry point group ``blackstart.reports``. By itself it adds nothing."""
+    """The base class of plug-ins that add a system's own data to a run's verdict and report.
+
+    Their entry point group is ``blackstart.reports``. By itself it adds nothing.
+    """
 
     def __init__(self, run: RunDir, events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> None:
         self.run = run
@@ -69,6 +77,19 @@ class SystemReport:
     def key_ranges(self) -> Mapping[str, str]:
         """The keys of each partition, in words."""
         return {}
+
+    def group_name(self, group: str) -> str:
+        """What a reader calls the group of a ``leader`` event."""
+        return group
+
+    def log_lines(self) -> list[LogLine]:
+        """What the nodes logged, by time."""
+        start_wall_s = next((event["wall"] - event["t"] for event in self.events if "wall" in event), 0.0)
+        return read_log_lines(self.run.nodes, start_wall_s)
+
+    def summary(self, verdict: Verdict) -> Summary:
+        """The system's own headline and first chart, whose times are seconds of the run."""
+        return recorded_summary(self.events)
 
     def sections(self, verdict: Verdict, axis: Axis) -> Sections:
         """The system's own parts of the report. Their charts share ``axis`` with the timeline."""

@@ -1,14 +1,17 @@
-"""The text of a verdict: a headline, followed by details."""
+"""Words a run's verdict for people: a headline that says what passed or failed, followed by details."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from reports.alerts.grading import names_of
+from reports.alerts.grading import UNNOTICED, names_of, word_for_telling
 from reports.canaries import alarm_named_in
-from reports.checkers.journey import NAME as JOURNEY
-from reports.checkers.journey import fates_in_words
+from reports.checkers.application_writes import NAME as JOURNEY
+from reports.checkers.application_writes import fates_in_words
 from reports.checkers.registry import checks
+from reports.drill.expectations import PREFIX as RESPONSE
+from reports.drill.secrecy import is_drill
+from reports.drill.steps import MITIGATED, STEPS, impact, losses
 from reports.expectations import STEADY_STATE
 from reports.phrases import (
     agreeing,
@@ -19,10 +22,12 @@ from reports.phrases import (
     named,
     percent,
     seconds,
+    sentence,
     shortened,
     span,
     whole_percent,
 )
+from reports.rehearsals import RESTORE_BACKUP, UPGRADE, wording_of
 from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
 from reports.rundir.history import REQUEST
 
@@ -42,12 +47,15 @@ _VERBS = {
     "surge": "had a surge of traffic",
     "api-fault": "returned faulty responses",
 }
+BUSY_HOST = "Latency and availability may have suffered from the host"
 
 
 def subject(verdict: Verdict, plan: Plan) -> str:
     """What a verdict is about. The system is not blamed if only Blackstart's cleanup or alarms failed."""
     checks = [check.name for check in verdict.checks if check.result == "failed"]
     expectations = [promise.name for promise in verdict.expect if promise.result == "failed"]
+    if is_drill(plan):
+        return "The drill"
     if _only_alarms_failed(verdict):
         return "The check of the alarms"
     if checks == ["leftovers"] and not expectations:
@@ -62,17 +70,17 @@ def _only_alarms_failed(verdict: Verdict) -> bool:
     return bool(failed) and all(name.startswith("alarm ") for name in failed)
 
 
-def headline(sentence: str, verdict: Verdict, plan: Plan) -> str:
-    """A verdict's first ``sentence``, and what a reader must know with it.
+def headline(first: str, verdict: Verdict, plan: Plan) -> str:
+    """A verdict's ``first`` sentence, and what a reader must know with it.
 
     A seeded bug is named first, so that it is not mistaken for a real finding.
     """
-    sentences = [sentence]
+    sentences = [first]
     if plan.plant:
         sentences.insert(0, f"With the seeded bug '{plan.plant}':")
     if verdict.verdict == "passed":
         sentences += _redundant(verdict, plan)
-        sentences += _unjudged(verdict, plan)
+        sentences += unjudged(verdict, plan)
     elif verdict.verdict in ("aborted", "interrupted"):
         checked = _of_data(verdict)
         sentences.append("Until then no lost or wrong data was found." if checked else "No data was checked.")
@@ -107,7 +115,7 @@ def proved(verdict: Verdict) -> dict[str, str]:
     If checks of data passed, the rest is left to the tables.
     """
     passed = _passed(verdict)
-    if clauses := _of_data(verdict):
+    if clauses := _of_incident(verdict) | _of_data(verdict):
         return clauses
     if "recovered" in passed:
         clauses["recovered"] = passed["recovered"].why
@@ -119,12 +127,18 @@ def proved(verdict: Verdict) -> dict[str, str]:
     of_alarms = [name for name in held if name in alarms]
     others = [name for name in held if name not in (*probes, *of_alarms)]
     names = list(dict.fromkeys(alarms[name] for name in of_alarms))
-    clauses |= dict.fromkeys(
-        of_alarms, f"the {'alarm' if len(names) == 1 else 'alarms'} {shortened(names)} behaved as expected"
-    )
+    # An alert that fires as it should may still reach nobody.
+    conduct = "met the playbook's expectations" if _unnoticed(verdict) else "behaved as expected"
+    clauses |= dict.fromkeys(of_alarms, f"the {'alarm' if len(names) == 1 else 'alarms'} {shortened(names)} {conduct}")
     clauses |= dict.fromkeys(probes, _probes_held(probes))
     clauses |= dict.fromkeys(others, agreeing(shortened(others), "was as expected"))
     return clauses
+
+
+def _of_incident(verdict: Verdict) -> dict[str, str]:
+    if verdict.incident is None or verdict.incident.mitigated_s is None:
+        return {}
+    return {RESPONSE + MITIGATED.key: MITIGATED.clause(verdict.incident)}
 
 
 def _of_data(verdict: Verdict) -> dict[str, str]:
@@ -139,6 +153,8 @@ def _of_data(verdict: Verdict) -> dict[str, str]:
         clauses["durability"] = durable.why if durable.found else survived
     if journey := passed.get(JOURNEY):
         clauses[JOURNEY] = journey.why
+    if back := passed.get("restore:service"):
+        clauses[back.name] = back.why
     return clauses
 
 
@@ -154,9 +170,12 @@ def _probes_held(results: Sequence[str]) -> str:
     return f"the {noun} {shortened(list(names))} held {listed(when)} the faults"
 
 
-def _unjudged(verdict: Verdict, plan: Plan) -> list[str]:
+def unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty."""
     sentences = [] if _of_data(verdict) else ["No data was checked."]
+    sentences += _unnoticed(verdict)
+    if verdict.incident is not None:  # whose impact is stated
+        return sentences
     share = verdict.availability.during_faults
     modes = plan.extra.get("availability_probes", ())
     if share is not None and share < 1:
@@ -171,6 +190,15 @@ def _unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     elif stalled and share in (None, 1):
         sentences.append(f"{slowest}.")
     return sentences
+
+
+def _unnoticed(verdict: Verdict) -> list[str]:
+    if verdict.alerts is None:
+        return []
+    faults = [grade.fault for grade in verdict.alerts.faults if grade.grade in UNNOTICED]
+    if not faults:
+        return []
+    return [f"Nobody was {word_for_telling(verdict.alerts.pages)} although there was harm in {shortened(faults)}."]
 
 
 STALL_MS = 1000.0
@@ -198,11 +226,13 @@ _PROMISES = (
 
 def broken(verdict: Verdict) -> dict[str, str]:
     """The headline's clause for each failed check and expectation, by name. Several may share one."""
-    clauses = {check.name: _failed_check(check) for check in verdict.checks if check.result == "failed"}
+    clauses = {check.name: failed_check(check) for check in verdict.checks if check.result == "failed"}
     for promise in verdict.expect:
         if promise.result != "failed":
             continue
-        if _only_alarms_failed(verdict):
+        if promise.name.startswith(RESPONSE):
+            clauses[promise.name] = promise.why
+        elif _only_alarms_failed(verdict):
             clauses[promise.name] = _alarm(promise)
         elif promise.name == "data.lost" and "durability" in clauses:
             clauses[promise.name] = clauses["durability"]
@@ -214,13 +244,18 @@ def broken(verdict: Verdict) -> dict[str, str]:
     return clauses
 
 
-def _failed_check(check: CheckResult) -> str:
+def failed_check(check: CheckResult) -> str:
+    """What a failed check has found, as a clause."""
     if check.name == "durability":
         return counted(check.found, "acknowledged write was", "acknowledged writes were") + " lost"
     if check.name == JOURNEY:
         return fates_in_words(check.counts)
     if check.name in checks() and checks()[check.name].failure:
         return checks()[check.name].failure
+    if rehearsed := wording_of(check.name):
+        return rehearsed.failure
+    if check.name == "recovered" and check.findings:
+        return f"{_FAILED[check.name]} ({check.findings[0]['what']})"
     return _FAILED.get(check.name, f"{check.name} failed")
 
 
@@ -245,18 +280,36 @@ def story(verdict: Verdict, plan: Plan) -> str:
     return " ".join(filter(None, ["when", listed(told), under]))
 
 
+_REHEARSALS = {
+    RESTORE_BACKUP: "all data was destroyed and a backup restored",
+    UPGRADE: "the project was upgraded and rolled back",
+}
+
+
 def _fault(fault: FaultRecord, plan: Plan) -> str:
+    if is_drill(plan):  # the players may have ended it long before its undo
+        return fault_in_words(fault, plan)
+    return " ".join(filter(None, [fault_in_words(fault, plan), duration_in_words(fault)]))
+
+
+def fault_in_words(fault: FaultRecord, plan: Plan) -> str:
+    """What a fault did to which nodes: ``zone b lost power``."""
     verbs, where = _VERBS | plan.extra.get("verbs", {}), place_in(plan, fault.targets)
     options = next((planned.options for planned in plan.faults if planned.name == fault.name), {})
+    if fault.kind in _REHEARSALS:
+        return _REHEARSALS[fault.kind]
     if fault.kind == "deploy":
-        told = f"a new release was being deployed to {where}"
-    elif fault.kind == "surge" and options.get("profile") == "careless":
-        told = f"a job overwrote and deleted items of {where}"
-    else:
-        told = agreeing(where, verbs.get(fault.kind, f"suffered '{fault.kind}'"))
-    if fault.healed_s is None or fault.injected_s is None or fault.kind in ("grow", "restore"):
-        return told
-    return f"{told} for {span(fault.healed_s - fault.injected_s)}"
+        return f"a new release was being deployed to {where}"
+    if fault.kind == "surge" and options.get("profile") == "careless":
+        return f"a job overwrote and deleted items of {where}"
+    return agreeing(where, verbs.get(fault.kind, f"suffered '{fault.kind}'"))
+
+
+def duration_in_words(fault: FaultRecord) -> str:
+    """``for 8 s``; empty if the fault has no end."""
+    if fault.healed_s is None or fault.injected_s is None or fault.kind in ("grow", "restore", *_REHEARSALS):
+        return ""
+    return f"for {span(fault.healed_s - fault.injected_s)}"
 
 
 def declared_zones(nodes: Sequence[NodeInfo]) -> set[str]:
@@ -358,15 +411,28 @@ def alerts(verdict: Verdict) -> list[str]:
     """A sentence on the user's own alerts in each fault, and one on those that fired without any."""
     if verdict.alerts is None:
         return []
-    sentences = [f"Alerts in {grade.fault}: {grade.text}." for grade in verdict.alerts.faults]
+    sentences = []
+    for grade in verdict.alerts.faults:
+        # A drill has one fault, whose name is often a sentence, and its incident has other counts.
+        period = f"in {grade.fault}" if verdict.incident is None else "from the injection to the end"
+        sentences.append(f"Alerts {period}: {grade.text}.")
     if verdict.alerts.before:
         sentences.append(f"Firing before the first fault: {names_of(verdict.alerts.before)}.")
     return sentences
 
 
+def response(verdict: Verdict) -> list[str]:
+    """A drill's times, and its impact."""
+    incident = verdict.incident
+    if incident is None or incident.harm_s is None:
+        return []
+    times = "; ".join(step.clause(incident) for step in STEPS)
+    return [f"From the first harm: {times}.", sentence(f"{impact(incident)}; {losses(incident)}")]
+
+
 def details(verdict: Verdict) -> list[str]:
     """The sentences that follow a verdict's headline: time without writes, redundancy and availability."""
-    sentences = chains(verdict)
+    sentences = [*response(verdict), *chains(verdict)]
     went_well = [check for check in verdict.checks if check.result == "ok"]
     sentences += [f"{check.why}." for check in went_well if check.name in ("restores", "deployments")]
     for recovery in verdict.recovery:

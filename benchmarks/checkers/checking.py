@@ -8,7 +8,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from loadgen.plan import OperationStream, PlannedOperation, sweep
+from loadgen.dynamodb.plan import OperationStream, PlannedOperation, sweep
 from loadgen.profiles import profile_named
 from reports.checkers import durability, eventual_reads, linearizability
 from reports.checkers.evidence import History

@@ -1,11 +1,11 @@
-"""A large history of a journey, as its ledgers record it."""
+"""A large history of a journey, as its value logs record it."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 from blackstart.workload import Completion
-from loadgen.journey.visitor import Ledger
+from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
 from reports.rundir.clock import boot_ns
 
@@ -13,7 +13,7 @@ TERMS = Terms(source="shop.journey.yaml", request="POST /api/orders", read="GET 
 
 
 def write_history(directory: Path, writes: int, losses: int) -> None:
-    load, sweep = Ledger(directory / "journeys.log"), Ledger(directory / "sweep.log")
+    load, sweep = ValueLog(directory / "journeys.log"), ValueLog(directory / "sweep.log")
     load.looked("read", load.new_value(control=True), boot_ns(), Completion("ok", 0))
     values = [load.new_value() for _ in range(writes)]
     for number, value in enumerate(values):

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.checkers import jepsen_histories, journey_histories
 from blackstart.history import Model
-from reports.checkers import durability, journey, linearizability, transactions
+from reports.checkers import application_writes, durability, linearizability, transactions
 from reports.checkers.evidence import History
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.calls import Recording
@@ -116,7 +116,7 @@ def _against(model: str, recording: Recording) -> CheckResult:
 
 
 def _of_journeys(history: History) -> CheckResult:
-    return journey.check(history, strikes=[])
+    return application_writes.check(history, strikes=[])
 
 
 def _judged(path: Path, check: Callable[[Any], CheckResult]) -> dict[str, Any]:

@@ -33,7 +33,7 @@ from cluster.runtime.base import Cluster
 from cluster.store.objects import Objects
 from cluster.wire.json import encode
 from loadgen.address import Address
-from loadgen.client import Connection, signers_for
+from loadgen.dynamodb.client import Connection, signers_for
 
 MEGABYTES = 10
 ITEM_BYTES = 4000
@@ -59,7 +59,8 @@ def figures(runtime: str | None) -> dict[str, str]:
 def started(runtime: str | None, megabytes: int) -> Iterator[ApiClient]:
     small = topology.load("small").as_data()
     # The archive comes to hold a backup, the log of its restore and of the load, snapshots, and a recovery's new log.
-    small["disks"] |= {"storage": 2**30 + 4 * megabytes * 2**20, "archive": 4 * 2**30 + 7 * megabytes * 2**20}
+    # A partition must stay below a quarter of a storage node's disk, or it would be split.
+    small["disks"] |= {"storage": 2**30 + 8 * megabytes * 2**20, "archive": 4 * 2**30 + 7 * megabytes * 2**20}
     cluster = choose(runtime).up(topology.Topology.from_data(small))
     try:
         yield ApiClient(cluster)

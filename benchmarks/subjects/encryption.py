@@ -11,7 +11,7 @@ from benchmarks.cell import closed_loop
 from benchmarks.targets import Blackstart
 from cluster.core.items import pack_image, stamped
 from cluster.store.cipher import ImageCipher
-from loadgen.table import Admin, ensure_table
+from loadgen.dynamodb.table import Admin, ensure_table
 
 TABLES = ("bench", "encrypted")
 ROUNDS, SECONDS, CLIENTS = 3, 2.0, 16

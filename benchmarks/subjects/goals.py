@@ -20,7 +20,7 @@ from benchmarks.cpu import cpu_s, spent_s, spoken_budget, spoken_room, switches
 from benchmarks.hops import SORTED, make_sorted_table
 from benchmarks.subjects.hollow import Hollow
 from benchmarks.targets import Blackstart, Etcd, Moto, Running, Target
-from loadgen.table import Admin
+from loadgen.dynamodb.table import Admin
 
 PAIRS = 5
 TURN_S = 0.8

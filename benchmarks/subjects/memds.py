@@ -23,8 +23,8 @@ from cluster.sim.client import SimClient
 from cluster.sim.deploy import deploy, peers
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
+from loadgen.dynamodb.schema import table_body
 from loadgen.profiles import profile_named
-from loadgen.schema import table_body
 
 TABLES, PARTITIONS_EACH = 100, 10_000
 LOOKUPS = 200_000

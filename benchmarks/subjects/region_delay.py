@@ -16,10 +16,10 @@ from cluster.node.process import Node
 from cluster.sim.client import SimClient
 from cluster.sim.deploy import deploy
 from cluster.sim.simulation import Simulation
+from loadgen.dynamodb.global_table import make_global
+from loadgen.dynamodb.schema import table_body
+from loadgen.dynamodb.streams.consumer import Call
 from loadgen.profiles import profile_named
-from loadgen.regions.table import make_global
-from loadgen.schema import table_body
-from loadgen.streams.consumer import Call
 
 TOPOLOGY = topology.load("two-regions")
 LINK_S = TOPOLOGY.links[0].latency

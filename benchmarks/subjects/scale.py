@@ -26,7 +26,7 @@ from cluster.gameday.commands.backups.client import ApiClient
 from cluster.runtime.control import Control, ControlError
 from cluster.wire.json import encode
 from loadgen.address import Address
-from loadgen.client import Connection, MaybeSent, NotSent, signers_for
+from loadgen.dynamodb.client import Connection, MaybeSent, NotSent, signers_for
 
 CLIENTS = 32
 QUIET_S = 20

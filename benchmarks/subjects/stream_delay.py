@@ -7,8 +7,8 @@ import time
 from typing import Any
 
 from benchmarks.targets import Blackstart
-from loadgen.streams.consumer import TARGET
-from loadgen.table import Admin, ensure_table
+from loadgen.dynamodb.streams.consumer import TARGET
+from loadgen.dynamodb.table import Admin, ensure_table
 
 WRITES = 1000
 TABLE = "streamed"

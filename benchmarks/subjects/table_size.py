@@ -13,7 +13,7 @@ from typing import Any
 from benchmarks.cell import closed_loop, say
 from benchmarks.requests import FILLED, REQUESTS, Items
 from benchmarks.targets import Blackstart, Running
-from loadgen.table import Admin, ensure_table
+from loadgen.dynamodb.table import Admin, ensure_table
 
 TABLES = {"small": (2_000, 4), "tenfold": (20_000, 40)}
 """Items and partitions."""

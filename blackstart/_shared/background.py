@@ -1,4 +1,4 @@
-"""A thread that lasts as long as a block."""
+"""Runs a function in a background thread for as long as a ``with`` block lasts."""
 
 from __future__ import annotations
 

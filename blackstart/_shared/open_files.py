@@ -1,4 +1,7 @@
-"""The limit of open files. Shells and containers often start programs with 1,024 or 256, but allow far more."""
+"""Raises the process's limit of open files.
+
+Shells and containers often start programs with 1,024 or 256, but allow far more.
+"""
 
 import resource
 

@@ -1,4 +1,7 @@
-"""Lists and plurals, for the reports and for the pytest plug-in, which cannot import those."""
+"""Formats English lists and plurals, such as ``a, b and c`` and ``2 faults``.
+
+They are for the reports and for the pytest plug-in, which cannot import the reports.
+"""
 
 from __future__ import annotations
 

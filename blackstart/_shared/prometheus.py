@@ -1,4 +1,4 @@
-"""Prometheus' text format, version 0.0.4. Pure."""
+"""Encodes metrics in Prometheus' text format, version 0.0.4. Pure."""
 
 from __future__ import annotations
 

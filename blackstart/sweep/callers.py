@@ -20,6 +20,8 @@ from blackstart.sweep.origins import is_test_code
 
 
 class CallSite(NamedTuple):
+    """A place in the application's source that calls a function, with its handler of the error, if any."""
+
     function: str
     """The function in which the call is made. Empty at the top level of a module."""
     handler: str

@@ -1,4 +1,4 @@
-"""Groups findings by their cause, ranks the causes, and knows the usual remedy for each. Pure."""
+"""Groups a sweep's findings by their cause, ranks the causes, and knows the usual remedy for each. Pure."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ BY_FAULT: Final = {
 
 
 class Harm(IntEnum):
-    """Worst first."""
+    """The kinds of harm by which a sweep ranks its findings, worst first."""
 
     WORK_DONE_TWICE = 0
     BROKEN_PROCESS = 1

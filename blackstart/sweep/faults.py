@@ -1,4 +1,4 @@
-"""The faults of a sweep, and the operations to which each can happen."""
+"""Lists the faults that a sweep injects into a test's DynamoDB calls, and the operations to which each can happen."""
 
 from __future__ import annotations
 

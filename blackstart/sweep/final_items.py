@@ -1,4 +1,4 @@
-"""Compares the final items of runs.
+"""Compares the DynamoDB items that a test leaves under a fault with those that it leaves in undisturbed runs.
 
 Generated ids and timestamps differ in every run, also in keys. So items are not matched by key: each attribute's
 values are compared across a table, and only as far as all undisturbed runs agree.

@@ -32,7 +32,7 @@ PAUSE_S: Final = 0.3
 
 
 class Judge:
-    """Runs the trials of one test, and adds their results to its outcome."""
+    """Reruns one test with a fault at one DynamoDB call at a time, and adds the findings to the test's outcome."""
 
     def __init__(self, usual: Sequence[Run], rerun: Rerun, outcome: Outcome) -> None:
         self._usual = list(usual)

@@ -25,7 +25,7 @@ PLACEHOLDER: Final = re.compile(r"[#:]\w+")
 
 
 class Origins:
-    """A handler of botocore's event ``before-send``."""
+    """Records the source lines from which each call was made, as a handler of botocore's event ``before-send``."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
@@ -115,7 +115,7 @@ def _text(value: object) -> str:
 
 
 class Errors:
-    """A handler of botocore's events ``after-call`` and ``after-call-error``."""
+    """Records the error of each call, as a handler of botocore's events ``after-call`` and ``after-call-error``."""
 
     def __init__(self) -> None:
         self.by_id: dict[str, object] = {}

@@ -12,6 +12,8 @@ from blackstart.sweep.runs import Run, Trial
 
 
 class Finding(NamedTuple):
+    """A fault that has exposed a weakness in a test, with the run that shows it and its symptoms."""
+
     trial: Trial
     run: Run
     symptoms: list[str]
@@ -48,6 +50,8 @@ class Gap(Enum):
 
 @dataclass
 class Outcome:
+    """The result of sweeping one test: the faults that were tried, the findings and the gaps."""
+
     tried: int = 0
     """Faults that hit their call."""
     inapplicable: int = 0

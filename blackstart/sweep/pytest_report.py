@@ -1,4 +1,7 @@
-"""A sweep's results in pytest. They travel in the tests' reports, and so reach xdist's controller and JUnit files."""
+"""Reports a sweep's results in pytest: fails the tests with findings, prints the summary and sets the exit code.
+
+The results travel in the tests' reports, and so reach xdist's controller and JUnit files.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ def marker_of(item: pytest.Item) -> tuple[bool, list[str]]:
 
 
 class Result(NamedTuple):
-    """What the sweep of one test adds to the summary."""
+    """One swept test's claims and findings, as they travel in its pytest report to the summary of the whole sweep."""
 
     claims: Sequence[Claim] = ()
     sightings: Sequence[Sighting] = ()
@@ -74,7 +77,10 @@ def _claim_from(fields: dict[str, Any]) -> Claim:
 
 
 class Failures:
-    """Makes tests fail for their findings. Each cause is described once in a process."""
+    """Marks a test's pytest report as failed for the findings of its sweep.
+
+    Each cause is described once in a process.
+    """
 
     def __init__(self) -> None:
         self._first: dict[tuple[str, str], Sighting] = {}

@@ -1,4 +1,4 @@
-"""One run of a test: the fault that it meets, and what is recorded of it."""
+"""Injects a sweep's fault into one run of a test, and records the run's DynamoDB calls and items."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ STALE_S = 25
 
 
 class Origin(NamedTuple):
-    """Where a call was made. Empty if that is unknown, as for another process."""
+    """The source lines from which a call was made. Empty if they are unknown, as for another process."""
 
     lines: tuple[str, ...] = ()
     """The application's line, then those of the libraries between it and the SDK."""
@@ -22,6 +22,8 @@ class Origin(NamedTuple):
 
 
 class Call(NamedTuple):
+    """One DynamoDB call in a run of a test, with its origin and its error, if any."""
+
     id: str
     operation: str
     request: str
@@ -40,7 +42,7 @@ class Call(NamedTuple):
 
 
 class Trial(NamedTuple):
-    """A fault for the first attempt of the n-th call of an operation."""
+    """One fault that a sweep tries on a test, at the first attempt of the n-th call of a DynamoDB operation."""
 
     fault: str
     call: Call
@@ -70,6 +72,8 @@ class Trial(NamedTuple):
 
 @dataclass
 class Run:
+    """The record of one run of a test: its DynamoDB calls, the items that it wrote, and how it failed, if it did."""
+
     calls: list[Call] = field(default_factory=list)
     items: list[dict[str, Any]] = field(default_factory=list)
     """Each written item's ``table`` and ``key``, its state ``before`` and ``after``, and each call's ``changes``."""

@@ -1,4 +1,4 @@
-"""Chooses the faults for one test, and has each of them judged."""
+"""Chooses which faults a sweep tries at which of one test's DynamoDB calls, and has each of them judged."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def now() -> float:
 
 
 class Sweep:
-    """The settings of a sweep. Its time limit counts from its creation."""
+    """Tries faults at the DynamoDB calls of tests, by a sweep's settings. Its time limit counts from its creation."""
 
     def __init__(self, faults: str, limit_s: float, every_call: bool = False) -> None:
         names: list[str] = []

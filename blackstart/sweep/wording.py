@@ -1,4 +1,4 @@
-"""The text of findings and of a sweep's result."""
+"""Words a sweep's findings and its closing summary for the user."""
 
 from __future__ import annotations
 

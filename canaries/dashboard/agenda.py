@@ -1,4 +1,4 @@
-"""Progress of a game day: phases, past and active faults, and upcoming steps. Pure."""
+"""Builds the dashboard's view of a game day's progress: phases, past and active faults, and upcoming steps. Pure."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FAULT_ROWS: Final = 4
 
 def phases(state: PageState) -> list[tuple[str, str]]:
     """List a game day's phases as done, now or next, omitting skipped ones; empty for a canary-only run."""
-    if state.plan is None or kind_of(state) == "canaries":
+    if state.plan is None or kind_of(state) == "canaries" or state.is_secret:
         return []
     done = state.phases_begun
     reached = max((n for n, name in enumerate(PHASES) if name in done), default=0)
@@ -66,6 +66,8 @@ def coming(state: PageState, now_s: float) -> list[dict[str, str]]:
     plan = state.plan
     if plan is None or kind_of(state) == "canaries" or over(state) or "rollback" in state.phases_begun:
         return []
+    if state.is_secret:
+        return []
     begun = state.phases_begun
     method_s = begun.get("method")
     if method_s is None and "steady-before" in begun:
@@ -98,5 +100,6 @@ def steps_of(state: PageState, planned: PlannedFault, method_s: float) -> list[t
     else:
         return []
     if planned.for_s and planned.kind != ROT:
-        steps.append((begin_s + planned.for_s, f"End of “{planned.name}”", f"{what} is reverted"))
+        how = f"{what} is reverted" + (", unless it is mitigated sooner" if state.is_drill else "")
+        steps.append((begin_s + planned.for_s, f"End of “{planned.name}”", how))
     return steps

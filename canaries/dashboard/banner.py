@@ -1,19 +1,22 @@
-"""The banner: the run's status in a word and a sentence. Pure."""
+"""Builds the dashboard's headline banner, which gives the run's status in a word and a sentence. Pure."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
-from typing import Final, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
 
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.endpoints import EndpointsView
+from canaries.dashboard.own_system import DELAY_S, LATELY_S, route_cards
 from canaries.dashboard.recent import Lately
+from canaries.dashboard.seconds import percentile_of
 from canaries.dashboard.state import AlarmState, PageState, ShownFault
 from canaries.dashboard.words import (
     PATIENCE_S,
     FileSigns,
     each_of,
+    has_load_ended,
     kind_of,
     place,
     sentence,
@@ -22,7 +25,9 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from canaries.dashboard.zones import ailing
-from reports.phrases import ago, agreeing, counted, named, shortened
+from reports.alerts.usual import SLOW_SHARE, SUFFERERS_MIN
+from reports.metrics import SLOW_S
+from reports.phrases import ago, agreeing, counted, latency, named, shortened
 
 SUFFERS: Final = {
     "power-off": "has no power",
@@ -31,6 +36,7 @@ SUFFERS: Final = {
     "disk-full": "has a full disk",
     "slow-disk": "has a slow disk",
     "disk-error": "has a failing disk",
+    "disk-lost": "has lost its disk",
     "clock-skew": "has the wrong time",
     "surge": "has a surge of traffic",
     "bit-rot": "has a damaged disk",
@@ -57,9 +63,22 @@ DOING: Final = {
     "report": "The evidence is being judged.",
 }
 
+DOING_TO_OWN_SYSTEM: Final = {
+    "deploy": "The system is being set up.",
+    "warm-up": "The nodes' health is being checked.",
+    "quiesce": "The load has ended; waiting for all nodes to be healthy.",
+    "verify": "What the load has written is read back.",
+    "tear-down": "The nodes' logs are being stored.",
+}
+ENDINGS: Final = {
+    "mitigated": ("good", "Mitigated", "The load is well again."),
+    "expired": ("warn", "Time is up", "What is left of the fault is reverted."),
+}
+"""Of a drill."""
+
 
 class Banner(NamedTuple):
-    """The page's headline status. ``tone``: bad, warn, good, plain."""
+    """The dashboard's headline, which gives the run's status. ``tone``: bad, warn, good, plain."""
 
     tone: str
     word: str
@@ -86,6 +105,10 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
         return of_endpoints(state, endpoints)
     firing, faults = state.firing(), state.active_faults()
     causes = "; ".join(struck(state, fault) for fault in faults[:3])
+    if state.incident in ENDINGS:
+        return Banner(*ENDINGS[state.incident], "The data is being checked, and the verdict follows.")
+    if state.is_of_own_system:
+        return of_own_system(state, seen, causes)
     if firing and not state.canaries_ended:
         if all(alarm.name in state.watchdog_alarms for alarm in firing):
             return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
@@ -96,6 +119,8 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
                 "bad", "Alarm", own_sentence(firing), f"Yet every answer in the last {lately.said} was right."
             )
         return Banner("bad", "Alarm", said, f"{causes}." if causes else "")
+    if state.is_drill and (harm := _harm_to_load(state, seen.now_s)):
+        return Banner("warn", "Degraded", harm, f"{causes}." if causes else "No alarm is on.")
     if faults:
         calm = "No alarm is on." if state.probes else "There are no canaries, so no alarm can fire."
         return Banner("warn", "Fault active", f"{causes}.", calm)
@@ -106,6 +131,56 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
     if state.phase:
         return Banner("plain", state.phase.replace("-", " ").capitalize(), DOING.get(state.phase, ""))
     return Banner("plain", "Waiting", "Nothing has been recorded yet.", "" if state.plan else BEGIN)
+
+
+def of_own_system(state: PageState, seen: FileSigns, causes: str) -> Banner:
+    """The banner of a game day on the user's system, in their words."""
+    if state.phase in DOING or not state.phases_begun or has_load_ended(state):
+        word = state.phase.replace("-", " ").capitalize() or "Waiting"
+        return Banner("plain", word, DOING_TO_OWN_SYSTEM.get(state.phase, DOING.get(state.phase, "")))
+    harm = _harm_to_routes(route_cards(state.own, seen.now_s))
+    cause = f"{causes}." if causes else ""
+    firing = [*(alert.name for alert in state.own.firing()), *(alarm.name for alarm in state.firing())]
+    if names := list(dict.fromkeys(firing)):
+        return Banner("bad", "Alert", agreeing(shortened(names), "is firing."), f"{harm} {cause}".strip())
+    calm = _calm(state)
+    if harm:
+        return Banner("warn", "Degraded", harm, f"{cause} {calm}".strip())
+    if cause:
+        return Banner("warn", "Fault active", cause, calm)
+    if not state.own.routes:
+        return Banner("plain", "No data", "No request of a load has ended yet.", calm)
+    return Banner("good", "All quiet", "The load's requests succeed.", calm)
+
+
+def _harm_to_routes(cards: Sequence[Mapping[str, Any]]) -> str:
+    if failing := [card["name"] for card in cards if card["failed"]]:
+        return f"Requests fail for {shortened(failing)}."
+    if slow := [card["name"] for card in cards if card["is_slow"]]:
+        return f"Answers are slow for {shortened(slow)}."
+    if cards and all(card["tone"] == "none" for card in cards):
+        return "No request is being answered."
+    return ""
+
+
+def _harm_to_load(state: PageState, now_s: float) -> str:
+    """The canaries use few keys, and may miss what a drill's load meets."""
+    recent = [second for at, second in state.seconds.items() if at > now_s - LATELY_S - DELAY_S]
+    bad = sum(second.failed + second.unknown for second in recent)
+    if bad >= SUFFERERS_MIN:
+        return f"{bad:,} of the load's requests have failed in the last {LATELY_S} s."
+    slowest_tenth_ms = percentile_of(recent, 1 - SLOW_SHARE) or 0.0
+    if slowest_tenth_ms > 1000 * SLOW_S:
+        return f"A tenth of the load's requests take {latency(slowest_tenth_ms)} or longer."
+    return ""
+
+
+def _calm(state: PageState) -> str:
+    if state.own.is_blind:
+        return "Prometheus does not answer."
+    if state.own.watched is not None or state.probes:
+        return "No alert is firing."
+    return "No alerts are watched: the target file names no Prometheus."
 
 
 def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
@@ -202,6 +277,8 @@ def own_sentence(firing: Sequence[AlarmState]) -> str:
 def struck(state: PageState, fault: ShownFault) -> str:
     """Describe a fault's target and effect as a capitalized clause for the dashboard's banner."""
     said = agreeing(place(state, fault), SUFFERS.get(fault.kind, f"suffers {fault.kind}"))
+    if state.is_of_own_system:  # whose names keep their case
+        return said if fault.kind in SUFFERS else f"“{fault.name}” is active on {place(state, fault)}"
     return f"{said[:1].upper()}{said[1:]}"
 
 

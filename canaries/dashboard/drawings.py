@@ -7,10 +7,11 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from canaries.alarms import ZONE
-from canaries.availability import Place
+from canaries.alarms.availability import Place
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.recent import lately_of
-from canaries.dashboard.state import PageState, percentile_of
+from canaries.dashboard.seconds import percentile_of
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     HOUR_S,
     FileSigns,
@@ -22,9 +23,11 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from canaries.dashboard.zones import CARDS_MAX, most_troubled
-from canaries.series import StoredStretch
+from canaries.history.series import StoredStretch
+from loadgen.recorder import OUTSIDE
 from reports.render import charts
 from reports.render.charts import Axis, Bin
+from reports.wording import declared_zones
 
 SHOWN_S: Final = 600
 """What the drawing shows, at most."""
@@ -68,6 +71,10 @@ def drawing(state: PageState, seen: FileSigns) -> str:
     now_s, zones = seen.now_s, most_troubled(state, zones_of(state), lately_of(state, seen))
     if not state.seconds:
         return ""
+    labels = None
+    if state.is_of_own_system:
+        labels = own_rows(state)
+        zones = list(labels)
     first, last = min(state.seconds), max(state.seconds)
     end = last + 2 if over(state) else max(math.ceil(now_s), last + 1)
     begin = max(first - 1, end - SHOWN_S, 0)
@@ -76,7 +83,8 @@ def drawing(state: PageState, seen: FileSigns) -> str:
     if not over(state) and (silent_s := silence(state, seen)) is not None:
         end = last + 2 + min(int(silent_s), SILENCE_SHOWN_S)
     width = max(1, math.ceil((end - begin) / COLUMNS))
-    axis = Axis(begin, end, state.zero_wall if kind_of(state) == "canaries" else None)
+    is_by_the_clock = kind_of(state) == "canaries" or state.is_drill
+    axis = Axis(begin, end, state.zero_wall if is_by_the_clock else None)
     round_s = max(map(pace_s, by_pair(state).values()), default=1)
     columns = [column_of(state, start, width, zones, round_s) for start in range(begin, end, width)]
     return charts.timeline(
@@ -88,8 +96,17 @@ def drawing(state: PageState, seen: FileSigns) -> str:
         list(state.elections),
         zones,
         visible(alarm_windows(state, now_s), axis),
-        apart=each_of(state) != ZONE,
+        apart=each_of(state) != ZONE or state.is_of_own_system,
+        labels=labels,
     )
+
+
+def own_rows(state: PageState) -> dict[str, str]:
+    """The chart's rows for a user's system, with their names: the nodes that its load and canaries were sent to."""
+    places = {az for second in state.seconds.values() for az in second.zones} | state.urls.keys()
+    declared = declared_zones(state.nodes)
+    names = {az: f"zone {az}" if az in declared else az for az in sorted(places)[:CARDS_MAX]}
+    return {az: "all requests" if az == OUTSIDE.az else name for az, name in names.items()}
 
 
 def column_of(state: PageState, begin: int, width: int, zones: Sequence[str], round_s: int = 1) -> Bin:

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from canaries.alarms import REGIONAL
-from canaries.catalog import Entry
+from canaries.alarms.evaluation import REGIONAL
+from canaries.alarms.watchdog import MISSED
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import AlarmState, PageState
 from canaries.dashboard.words import local_time, milliseconds, shown, tone_of, zones_of
 from canaries.dashboard.zones import certificate
-from canaries.watchdog import MISSED
+from canaries.history.catalog import Entry
 from reports.metrics import percentile
 from reports.phrases import ago
 
@@ -30,7 +30,10 @@ TOPICS: Final = {
 
 @dataclass(slots=True)
 class Tile:
-    """An endpoint as the page shows it. ``figure`` is the one that its worst alarm is about."""
+    """The dashboard's tile for one watched endpoint: its name, its status colour and one figure.
+
+    ``figure`` is the one that its worst alarm is about.
+    """
 
     name: str
     title: str
@@ -46,7 +49,10 @@ class Tile:
 
 @dataclass(slots=True)
 class Problem:
-    """The firing alarms that have the same topic and cause. Those on the monitor or on all have no ``endpoints``."""
+    """An entry in the dashboard's list of problems: the firing alarms that have the same topic and cause.
+
+    Those on the monitor or on all endpoints have no ``endpoints``.
+    """
 
     tone: str
     what: str
@@ -57,7 +63,7 @@ class Problem:
 
 
 class EndpointsView:
-    """The tiles, problems and quiet periods at one moment, each with the worst first."""
+    """Builds the dashboard's endpoint tiles, problems and quiet periods for one moment, each with the worst first."""
 
     def __init__(self, state: PageState, lately: Lately, now_s: float, *, watched: bool) -> None:
         self._state, self._lately, self._now_s = state, lately, now_s

@@ -13,12 +13,12 @@ from pydantic import TypeAdapter, ValidationError
 
 from canaries.dashboard.budgets import budget_row
 from canaries.dashboard.words import DAY_S, HOUR_S
-from canaries.incidents import read_failures, read_incidents
+from canaries.history.incidents import read_failures, read_incidents
+from canaries.history.series import COARSE_S, FINE_S, KEPT_S
+from canaries.history.uptime import copy_endpoint, scratch_database
 from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
 from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budget_of
 from canaries.rules.objective import DEFAULT, Objective
-from canaries.series import COARSE_S, FINE_S, KEPT_S
-from canaries.uptime import copy_endpoint, scratch_database
 
 RANGES: Final = {
     "1h": ("1 hour", HOUR_S, 60.0),

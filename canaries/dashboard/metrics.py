@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from canaries.availability import Sample, Window, Windows
+from canaries.alarms.availability import Sample, Window, Windows
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import each_of, zones_of
 from canaries.metrics.meter import AlarmSeen, Meter
@@ -29,6 +29,10 @@ class FollowedMetrics:
         """Whose windows are counted: the run, when its first began, and how long each lasts."""
         self._windows: Windows | None = None
         self._last: Window | None = None
+
+    def skip_the_past(self) -> None:
+        """Call it before a run's files are read again, so that no probe counts twice."""
+        self._since_s = boot_s()
 
     def take(self, probe: Probe, state: PageState) -> None:
         """Count a probe in the metrics, unless it predates the dashboard or has another machine's clock."""

@@ -1,4 +1,4 @@
-"""The panel of partitions: the hottest ones, and what the control plane does about them."""
+"""Builds the dashboard's panel of the database's busiest partitions, and what the control plane does about them."""
 
 from __future__ import annotations
 

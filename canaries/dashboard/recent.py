@@ -5,8 +5,9 @@ from __future__ import annotations
 import math
 from typing import Final, NamedTuple
 
-from canaries.availability import Window
-from canaries.dashboard.state import PageState, ProbeSecond
+from canaries.alarms.availability import Window
+from canaries.dashboard.seconds import ProbeSecond
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     FileSigns,
     over,

@@ -1,4 +1,4 @@
-"""The dashboard's HTTP server: its pages and one stream of updates, all protected by a read-only token.
+"""The dashboard's HTTP server: its pages and one stream of updates, all protected by tokens.
 
 One task looks at the files and renders what changed; every open page waits for that task, so ten pages cost the
 machine what one does. A page that cannot keep up misses states, never grows a queue.
@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hmac
 import json
 import secrets
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import uvicorn
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
@@ -26,19 +25,20 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, PlainTextResponse, Response, StreamingResponse
 from starlette.routing import Route
 
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard import drawings, view
-from canaries.dashboard.abort import AbortRefused, abort_shown
+from canaries.dashboard.access import Access, Refused
+from canaries.dashboard.actions import abort_shown, add_to_shown
 from canaries.dashboard.banner import Banner
 from canaries.dashboard.history import DEFAULT_RANGE, RANGES, history_of
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import FileSigns, each_of, local_time, milliseconds, shown, tone_of, zones_of
+from canaries.history.series import StoredStretch
 from canaries.metrics.server import PATH as METRICS
-from canaries.metrics.server import answer, names_loopback
-from canaries.series import StoredStretch
+from canaries.metrics.server import answer
 from reports.phrases import ago
-from reports.render import page as report_page
+from reports.render import layout
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
 PANELS: Final = ("banner", "problems", "steps", "zones", "watch", "budgets", "partitions", "timeline", "details")
@@ -49,6 +49,14 @@ HEARTBEAT_S: Final = 2.0
 PAGES_MAX: Final = 50
 HEADERS: Final = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer", "X-Content-Type-Options": "nosniff"}
 WAITING: Final = "no run yet"
+BUTTONS: Final = {
+    "note": "Add note",
+    "acknowledged": "Acknowledge",
+    "cause-found": "Cause found",
+    "action-item": "Action item",
+    "hint": "Give hint",
+    "reveal": "Reveal…",
+}
 
 
 class Board:
@@ -126,9 +134,10 @@ class Board:
         # The number last: a page that is told it, in another thread, must have got all panels that carry it.
         self.context, self.panels, self.number = context, panels, number
 
-    def page(self, nonce: str) -> str:
-        """Render the dashboard's complete HTML page."""
-        return self._document("page", self.context | {"panels": PANELS}, nonce, "abort.js", "dashboard.js")
+    def page(self, nonce: str, marks: Sequence[str] = ()) -> str:
+        """Render the dashboard's complete HTML page, with a button for each of the ``marks`` of a drill."""
+        context = self.context | {"panels": PANELS, "marks": marks, "buttons": BUTTONS}
+        return self._document("page", context, nonce, "actions.js", "dashboard.js")
 
     def endpoint_page(self, name: str, chosen: str, access: Mapping[str, str], nonce: str) -> str | None:
         """Render an endpoint's page for a range of time; None if it is unknown. ``access`` is the query of links."""
@@ -149,7 +158,7 @@ class Board:
         return self._environment.get_template(f"{template}.html.j2").render(
             context,
             nonce=nonce,
-            style=report_page.style() + Markup((TEMPLATES / "dashboard.css").read_text()),
+            style=layout.style() + Markup((TEMPLATES / "dashboard.css").read_text()),
             script=Markup("".join((TEMPLATES / name).read_text() for name in ("theme.js", *scripts))),
         )
 
@@ -159,7 +168,7 @@ class Board:
         sign = {"bad": "✖ ", "warn": "▲ "}.get(banner.tone, "")
         return {
             "title": f"{sign}{banner.word} – {self.context['title']} – Blackstart",
-            "run": {key: self.context[key] for key in ("run", "title", "abortable")},
+            "run": {key: self.context[key] for key in ("run", "title", "abortable", "is_drill")},
             # What a screen reader is interrupted for; a figure or an age that moves is no news.
             "news": [banner.word, *(alarm["name"] for alarm in self.context["alarms"] if alarm["on"])],
             "clock": self.context["clock"],
@@ -183,31 +192,31 @@ class Board:
             self.pages -= 1
 
 
-def application(source: ShownRun, token: str, abort_token: str | None = None) -> Starlette:
-    """Build the dashboard's ASGI application, which is read-only without ``abort_token``."""
-    board = Board(source)
+class Site(NamedTuple):
+    """One dashboard that the HTTP server offers: its path prefix, the run that it shows, and its access tokens."""
 
-    @contextlib.asynccontextmanager
-    async def lifespan(_: Starlette) -> AsyncIterator[None]:
-        await asyncio.to_thread(board.look)
-        task = asyncio.create_task(board.watch())
-        try:
-            yield
-        finally:
-            task.cancel()
+    prefix: str
+    source: ShownRun
+    access: Access
+    on_entry: Callable[[], None] = lambda: None
+    """Called in a thread, after something was added to a drill's timeline."""
+
+
+def routes_of(site: Site, board: Board) -> list[Route]:
+    source, access = site.source, site.access
 
     async def page(request: Request) -> Response:
         nonce = secrets.token_urlsafe(16)
-        return html(board.page(nonce), nonce)
+        return html(board.page(nonce, access.marks), nonce)
 
     async def endpoint(request: Request) -> Response:
         chosen = request.query_params.get("range", DEFAULT_RANGE)
         if chosen not in RANGES:
             return refusal(400, f"The range must be one of {', '.join(RANGES)}.")
         # A token that a proxy sends as a header stays out of the links.
-        access = {"token": token} if request.query_params.get("token") else {}
+        query = {"token": access.read} if request.query_params.get("token") else {}
         nonce = secrets.token_urlsafe(16)
-        text = await asyncio.to_thread(board.endpoint_page, request.path_params["name"], chosen, access, nonce)
+        text = await asyncio.to_thread(board.endpoint_page, request.path_params["name"], chosen, query, nonce)
         if text is None:
             return refusal(404, "The run that is shown watches no endpoint of this name.")
         return html(text, nonce)
@@ -215,7 +224,8 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
     async def events(request: Request) -> Response:
         if board.pages >= PAGES_MAX:
             return refusal(503, f"{PAGES_MAX} pages are open already; close one.")
-        return StreamingResponse(board.stream(), media_type="text/event-stream", headers=HEADERS)
+        unbuffered = {**HEADERS, "X-Accel-Buffering": "no"}  # or nginx holds the events back, and the page stands still
+        return StreamingResponse(board.stream(), media_type="text/event-stream", headers=unbuffered)
 
     async def state(request: Request) -> Response:
         """Serve the dashboard's current data as JSON, for scripts."""
@@ -227,60 +237,74 @@ def application(source: ShownRun, token: str, abort_token: str | None = None) ->
         return answer(source.metrics.meter)
 
     async def abort(request: Request) -> Response:
-        try:
-            await abort_shown(request, source, abort_token)
-        except AbortRefused as refused:
-            return refusal(refused.status, str(refused))
+        access.admit_abort(request)
+        await abort_shown(request, source)
         return PlainTextResponse("The run was asked to revert its faults and end.\n", status_code=202, headers=HEADERS)
 
-    routes = [Route("/", page), Route("/events", events), Route("/state.json", state), Route(METRICS, metrics)]
-    routes.append(Route("/endpoints/{name}", endpoint))
-    routes = [Route(route.path, guarded(route.endpoint, token), methods=["GET"]) for route in routes]
-    routes.append(Route("/abort", guarded(abort, token), methods=["POST"]))
-    made = Starlette(routes=routes, lifespan=lifespan)
-    made.state.board = board
-    return made
+    async def entries(request: Request) -> Response:
+        access.admit_entry(request)
+        await add_to_shown(request, source, access.marks)
+        await asyncio.to_thread(site.on_entry)
+        return PlainTextResponse("It was added to the timeline.\n", status_code=201, headers=HEADERS)
+
+    reading = {"/": page, "/events": events, "/state.json": state, METRICS: metrics, "/endpoints/{name}": endpoint}
+    changing = {"/abort": abort, "/entries": entries}
+    return [
+        Route(site.prefix + path, guarded(handler, access), methods=[method])
+        for method, handlers in (("GET", reading), ("POST", changing))
+        for path, handler in handlers.items()
+    ]
 
 
-def server(
-    source: ShownRun, token: str, ready: Callable[[], None] = lambda: None, abort_token: str | None = None
-) -> uvicorn.Server:
-    """Build the dashboard's HTTP server; pass its ``run`` a listening socket. ``ready`` is called once it serves."""
+def server_of(sites: Sequence[Site], ready: Callable[[], None] = lambda: None) -> uvicorn.Server:
+    """Build the HTTP server; pass its ``run`` a listening socket. ``ready`` is called once it serves."""
+    boards = [Board(site.source) for site in sites]
+
+    @contextlib.asynccontextmanager
+    async def lifespan(_: Starlette) -> AsyncIterator[None]:
+        for board in boards:
+            await asyncio.to_thread(board.look)
+        tasks = [asyncio.create_task(board.watch()) for board in boards]
+        try:
+            yield
+        finally:
+            for task in tasks:
+                task.cancel()
 
     class Server(uvicorn.Server):
+        """A uvicorn server that calls ``ready`` once it has started."""
+
         async def startup(self, sockets: list[socket.socket] | None = None) -> None:
             await super().startup(sockets)
             ready()
 
-    served = application(source, token, abort_token)
+    routes = [route for site, board in zip(sites, boards, strict=True) for route in routes_of(site, board)]
     config = uvicorn.Config(
-        served, log_level="warning", access_log=False, lifespan="on", timeout_graceful_shutdown=2, server_header=False
+        Starlette(routes=routes, lifespan=lifespan),
+        log_level="warning",
+        access_log=False,
+        lifespan="on",
+        timeout_graceful_shutdown=2,
+        server_header=False,
     )
     made = Server(config)
-    served.state.board.closing = lambda: made.should_exit
+    for board in boards:
+        board.closing = lambda: made.should_exit
     return made
 
 
 Endpoint = Callable[[Request], Awaitable[Response]]
 
 
-def guarded(endpoint: Endpoint, token: str) -> Endpoint:
-    """Reject requests without the token, or whose ``Host`` header is not a loopback name."""
-
+def guarded(endpoint: Endpoint, access: Access) -> Endpoint:
     async def check(request: Request) -> Response:
-        if not names_loopback(request.headers.get("host", "")):
-            return refusal(403, "This page is only served under the names 127.0.0.1 and localhost.")
-        if not hmac.compare_digest(offered(request.query_params, request.headers).encode(), token.encode()):
-            return refusal(403, "The token is missing or wrong: open the whole URL that blackstart dashboard prints.")
-        return await endpoint(request)
+        try:
+            access.admit_reader(request)
+            return await endpoint(request)
+        except Refused as refused:
+            return refusal(refused.status, str(refused))
 
     return check
-
-
-def offered(query: Mapping[str, str], headers: Mapping[str, str]) -> str:
-    """The token that came with a request."""
-    scheme, _, value = headers.get("authorization", "").partition(" ")
-    return query.get("token") or (value.strip() if scheme.lower() == "bearer" else "")
 
 
 def html(text: str, nonce: str) -> Response:

@@ -13,16 +13,18 @@ from typing import Any, Final
 
 import msgspec
 
-from canaries import catalog
 from canaries.config import OWNER, UNRECORDED
 from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import FileSigns, kind_of, zones_of
 from canaries.dashboard.zones import CARDS_MAX
+from canaries.history import catalog
+from canaries.history.series import StoredStretch, read_days
 from canaries.rules.budget import SERIES, budgets
-from canaries.series import StoredStretch, read_days
 from canaries.sources import store
-from reports.rundir import Plan, Probe, Verdict
+from reports.drill import secrecy
+from reports.drill.timeline import row_of_entry
+from reports.rundir import Plan, Probe, Verdict, entries
 from reports.rundir.clock import boot_s
 from reports.rundir.playing import is_abortable
 from reports.rundir.probes import parse_probe
@@ -50,25 +52,30 @@ SIGNS: Final = (
 )
 """Files that only a run's controller writes or touches."""
 SWEEP: Final = "sweep-"
-"""Files of the closing sweep lie among those of the load, and are none of it."""
+"""Files of the final reads lie among those of the load, and are none of it."""
 
 Heard = Callable[[Probe, PageState], object]
 
 _event = msgspec.json.Decoder(dict[str, Any]).decode
 _plan = msgspec.json.Decoder(Plan).decode
+_entry = msgspec.json.Decoder(entries.Entry).decode
 _verdict = msgspec.json.Decoder(Verdict).decode
 
 
 class Follower:
-    """Tails the files of one run directory into the dashboard's state. ``heard`` is called with every probe."""
+    """Tails the files of one run directory into the dashboard's state. ``heard`` is called with every probe.
 
-    def __init__(self, path: Path, heard: Heard = lambda probe, state: None) -> None:
+    With ``is_secret``, the state never gets what the players of a hidden drill must not see.
+    """
+
+    def __init__(self, path: Path, heard: Heard = lambda probe, state: None, *, is_secret: bool = False) -> None:
         self.path = path
         self._heard = heard
-        self.state = PageState(path.name)
+        self.state = PageState(secrecy.NAME if is_secret else path.name, is_secret=is_secret)
         self.age_s: float | None = None
         """Seconds since the controller's last heartbeat; None before the first poll."""
         self._events = Tail(path / "events.jsonl", EVENTS_LAST_BYTES)
+        self._entries = Tail(path / entries.FILE)
         self._probes: dict[str, Tail] = {}
         self._load: dict[str, Tail] = {}
         self._verdict_at = 0
@@ -90,6 +97,9 @@ class Follower:
                     self._take_event(line)
         for line in self._events.lines():
             self._take_event(line)
+        for line in self._entries.lines():
+            with suppress(msgspec.DecodeError):
+                self.state.shared_timeline.append(row_of_entry(_entry(line)))
         if self._start_boot_s is not None:
             for az, tail in self._tails("canaries", self._probes):
                 for line in tail.lines():
@@ -156,7 +166,7 @@ class Follower:
         return now if by_wall or self.state.t - 5 <= now <= self.state.t + 60 else self.state.t
 
     def close(self) -> None:
-        for tail in [self._events, *self._probes.values(), *self._load.values()]:
+        for tail in [self._events, self._entries, *self._probes.values(), *self._load.values()]:
             tail.close()
 
     def _take_event(self, line: bytes) -> None:
@@ -169,7 +179,9 @@ class Follower:
             t = event.get("t")
             if isinstance(t, int | float):
                 self._start_boot_s = float(event["boot"]) - float(t)
-        self.state.take_event(event)
+        visible = secrecy.public_event(event) if self.state.is_secret else event
+        if visible is not None:
+            self.state.take_event(visible)
 
     def _take_probe(self, az: str, line: bytes) -> None:
         assert self._start_boot_s is not None
@@ -211,13 +223,14 @@ class Follower:
         if not self._has_changed(self.path / "plan.json") and self.state.plan is not None:
             return
         try:
-            self.state.plan = _plan((self.path / "plan.json").read_bytes())
+            plan = _plan((self.path / "plan.json").read_bytes())
         except FileNotFoundError:
             return
         except (OSError, msgspec.DecodeError):
             self.state.unreadable = max(1, self.state.unreadable)
             return
-        self._start_boot_s = self.state.plan.start_boot_s or self._start_boot_s
+        self.state.plan = secrecy.public_plan(plan) if self.state.is_secret else plan
+        self._start_boot_s = plan.start_boot_s or self._start_boot_s
 
     def _read_verdict(self) -> None:
         path = self.path / "verdict.json"
@@ -234,30 +247,46 @@ class Follower:
 class ShownRun:
     """Selects and follows the run that the dashboard shows: ``run``, or else the latest one under ``runs``.
 
-    ``cluster`` limits it to the runs of one cluster.
+    ``cluster`` limits it to the runs of one cluster. Only with ``sees_secrets`` does it show a hidden drill's plan.
     """
 
-    def __init__(self, runs: Path, run: Path | None = None, cluster: str | None = None) -> None:
-        self.runs = runs
+    def __init__(
+        self, runs: Path | None, run: Path | None = None, cluster: str | None = None, *, sees_secrets: bool = False
+    ) -> None:
+        self.runs = runs if run is None else None
         self.cluster = cluster
         self.metrics = FollowedMetrics()
-        self.follower: Follower | None = Follower(run, self.metrics.take) if run is not None else None
-        self._fixed = run is not None
+        self.follower: Follower | None = None
+        self._sees_secrets = sees_secrets
         self._known: set[str] = set()
         self._find_at = 0.0
+        if run is not None:
+            self.show(run)
+
+    def show(self, path: Path) -> None:
+        if self.follower is not None:
+            self.follower.close()
+        self.follower = Follower(path, self.metrics.take, is_secret=self._must_hide(path))
+
+    def _must_hide(self, path: Path) -> bool:
+        return not self._sees_secrets and is_secret(path)
 
     def look(self) -> Follower | None:
         """Read new data of the shown run, switching runs if needed; return its follower, or None without a run."""
-        if not self._fixed and time.monotonic() >= self._find_at:
+        if self.runs is not None and time.monotonic() >= self._find_at:
             self._find_at = time.monotonic() + FIND_EVERY_S
-            self._find()
-        if self.follower is not None:
-            self.follower.look()
-            self.metrics.look(self.follower.state, watched=self.follower.alive)
+            self._find(self.runs)
+        if self.follower is None:
+            return None
+        if self.follower.state.is_secret != self._must_hide(self.follower.path):
+            self.metrics.skip_the_past()
+            self.show(self.follower.path)
+        self.follower.look()
+        self.metrics.look(self.follower.state, watched=self.follower.alive)
         return self.follower
 
-    def _find(self) -> None:
-        there = [path for path in run_directories(self.runs) if self._ours(path)]
+    def _find(self, runs: Path) -> None:
+        there = [path for path in run_directories(runs) if self._ours(path)]
         fresh = [path for path in there if path.name not in self._known]
         self._known.update(path.name for path in there)
         if (shown := self.follower) is not None:
@@ -267,10 +296,7 @@ class ShownRun:
         if not fresh:
             return
         # A run that goes on is of more interest than one that is over, a later one than an earlier.
-        chosen = max(fresh, key=lambda path: (goes_on(path), path.name))
-        if self.follower is not None:
-            self.follower.close()
-        self.follower = Follower(chosen, self.metrics.take)
+        self.show(max(fresh, key=lambda path: (goes_on(path), path.name)))
 
     def _ours(self, path: Path) -> bool:
         return self.cluster is None or cluster_of(path) == self.cluster
@@ -286,12 +312,32 @@ def run_directories(runs: Path) -> list[Path]:
 
 def cluster_of(path: Path) -> str:
     """Which cluster a run was on, by the first line of its events; empty where that does not say."""
+    return str(_first_event(path).get("cluster") or "")
+
+
+def is_secret(path: Path) -> bool:
+    """Whether a run is a hidden drill that has neither been revealed nor judged."""
+    if not _is_hidden(path) or (path / "verdict.json").exists():
+        return False
+    return all(entry.mark != "reveal" for entry in entries.read_entries(path))
+
+
+def _is_hidden(path: Path) -> bool:
+    """Either file may be the first that can be read, and each has secrets."""
+    if event := _first_event(path):
+        return bool(event.get("hidden"))
+    try:
+        return secrecy.is_hidden(_plan((path / "plan.json").read_bytes()))
+    except (OSError, msgspec.DecodeError):
+        return False
+
+
+def _first_event(path: Path) -> dict[str, Any]:
     try:
         with (path / "events.jsonl").open("rb") as file:
-            event = _event(file.readline(1 << 16))
+            return _event(file.readline(1 << 16))
     except (OSError, msgspec.DecodeError):
-        return ""
-    return str(event.get("cluster") or "")
+        return {}
 
 
 def goes_on(path: Path) -> bool:

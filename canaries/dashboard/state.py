@@ -13,23 +13,28 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from canaries.alarms import REGIONAL
-from canaries.availability import Timed
-from canaries.catalog import Catalog
+from canaries.alarms.availability import Timed
+from canaries.alarms.evaluation import REGIONAL
+from canaries.dashboard.own_state import OwnSystem
 from canaries.dashboard.partitions import panel_of
+from canaries.dashboard.seconds import ProbeSecond
+from canaries.history.catalog import Catalog
 from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import SourceReading
 from canaries.trouble import Trouble
-from loadgen.stats import bucket_of, percentile_ms
-from reports.metrics import percentile
+from loadgen.stats import bucket_of
+from reports.drill.secrecy import is_drill
+from reports.drill.timeline import MeasuredRows, Row
 from reports.phrases import action_state, distinct
 from reports.rundir import NodeInfo, Plan, Probe, Verdict
+from reports.rundir.history import REQUEST
 
 HISTORY_S: Final = 900
 """Seconds of availability and load that are kept."""
 FIRINGS_MAX: Final = 100
 PHASES_MAX: Final = 30
 LOG_MAX: Final = 40
+ROWS_MAX: Final = 1000
 FAULTS_MAX: Final = 200
 MOMENT_MAX: Final = 1e10
 BUCKET_MAX: Final = 400
@@ -49,7 +54,7 @@ UNRATED: Final = {
 
 @dataclass(slots=True)
 class ShownFault:
-    """A fault's state, built from its events."""
+    """One injected or planned fault as the dashboard shows it, built from the run's events."""
 
     name: str
     kind: str
@@ -102,41 +107,9 @@ class Firing:
     cleared_s: float | None = None
 
 
-@dataclass(slots=True)
-class ProbeSecond:
-    """One second of the run: probes by (canary, endpoint's zone), and the load of all zones."""
-
-    probes: dict[tuple[str, str], list[int]] = field(default_factory=dict)
-    sent: int = 0
-    good: int = 0
-    failed: int = 0
-    unknown: int = 0
-    skipped: int = 0
-    latency: Counter[int] = field(default_factory=Counter)
-    """How long the load waited for answers, in the buckets of :mod:`loadgen.stats`; all zones."""
-    zones: dict[str, list[int]] = field(default_factory=dict)
-    """Zone of the clients: [answered or not, answered as it should be]."""
-    probe_ms: dict[str, list[float]] = field(default_factory=dict)
-    """How long the canaries waited for right answers, by the endpoint's zone."""
-    operations: dict[str, Timed] = field(default_factory=dict)
-    steps: dict[tuple[str, str], Timed] = field(default_factory=dict)
-    """By endpoint and operation, of the services that have several."""
-
-
-def percentile_of(moments: Iterable[ProbeSecond], share: float) -> float | None:
-    """The latency percentile ``share`` in ms over the given seconds: of the load if any, else of canary probes."""
-    moments = list(moments)
-    loaded: Counter[int] = Counter()
-    for moment in moments:
-        loaded.update(moment.latency)
-    if loaded or any(moment.sent for moment in moments):
-        return percentile_ms(loaded, share)
-    return percentile([ms for moment in moments for times in moment.probe_ms.values() for ms in times], share)
-
-
 @dataclass(frozen=True, slots=True)
 class ShownDeployment:
-    """The latest state of a deployment. ``runs``: release by node."""
+    """The latest state of a release's deployment to the nodes, as the dashboard shows it. ``runs``: release by node."""
 
     state: str = ""
     text: str = ""
@@ -147,7 +120,7 @@ class ShownDeployment:
 
 @dataclass(slots=True)
 class WatchedServices:
-    """What is known of the endpoints other than DynamoDB's."""
+    """The kinds of probe, condition alarms and certificate expiries of the endpoints other than DynamoDB's."""
 
     steps: dict[str, dict[str, str]] = field(default_factory=dict)
     """The kinds of probe of each, with the user's words for them."""
@@ -157,79 +130,91 @@ class WatchedServices:
     """When each expires, in Unix seconds."""
 
 
+@dataclass(eq=False, repr=False)
 class PageState:
     """The dashboard's state, accumulated from a run's events, probes and load. ``t`` is seconds since it began."""
 
-    def __init__(self, name: str) -> None:
-        self.name = name
-        self.plan: Plan | None = None
-        self.catalog = Catalog()
-        self.verdict: Verdict | None = None
-        self.cluster = ""
-        self.again = ""
-        """The command that starts the same canaries."""
-        self.deployed = ShownDeployment()
-        self.trouble = Trouble()
-        self.t = 0.0
-        """The latest timestamp in any input."""
-        self.zero_wall: float | None = None
-        """Unix seconds at the run's beginning."""
-        self.phase = ""
-        self.phases_begun: dict[str, float] = {}
-        self.ended = ""
-        self.reason = ""
-        self.faults: dict[str, ShownFault] = {}
-        self._names: dict[str, str] = {}
-        """Unique display name by event name: successive faults may share a name."""
-        self.alarms: dict[str, AlarmState] = {}
-        self.own_alarms: dict[str, str | None] = {}
-        """Zone of each custom alarm; empty if the default alarms are used."""
-        self.refusal_alarms: dict[str, str | None] = {}
-        self.services = WatchedServices()
-        self.limits_ms: list[float] = []
-        self.watchdog_alarms: list[str] = []
-        self.warnings: list[str] = []
-        """Coverage gaps that the canaries reported at startup."""
-        self.never_firing: list[str] = []
-        self.read_only: list[str] = []
-        """Endpoints at which they are not allowed to write."""
-        self.firings: deque[Firing] = deque(maxlen=FIRINGS_MAX)
-        self.unreached: dict[str, str] = {}
-        """Receivers whose last notification failed, and why."""
-        self.canaries_ended = False
-        self.first_up: set[str] = set()
-        """Nodes first reported as up. Their peers are polled too, so an unreported peer is down."""
-        self.up: dict[str, bool] = {}
-        """Nodes that are asked for their status: whether they answered the last time."""
-        self.added: dict[str, NodeInfo] = {}
-        self.died: dict[str, str] = {}
-        """Nodes that exited unexpectedly, and their last output."""
-        self.leaders: dict[str, str | None] = {}
-        self.redundancy: list[tuple[float, int, int]] = []
-        """When it changed: time, groups, groups below."""
-        self.drained: list[str] = []
-        self.partitions: dict[str, Any] | None = None
-        self.elections: deque[float] = deque(maxlen=400)
-        self.seconds: dict[int, ProbeSecond] = {}
-        self.urls: dict[str, str] = {}
-        """By the endpoint's zone, as are the next two."""
-        self.answered_s: dict[str, float] = {}
-        """When it last gave any answer, be it an error."""
-        self.errors: dict[str, tuple[float, str]] = {}
-        """When a probe last failed, and how."""
-        self.last_probes: dict[str, tuple[float, Probe]] = {}  # with the time at which each was sent
-        self.log: deque[tuple[float, str, str]] = deque(maxlen=LOG_MAX)
-        self.probes = self.probes_failed = 0
-        self.first_probe_s, self.last_probe_s = math.inf, -math.inf
-        self.budgets: list[ErrorBudget] = []
-        self.readings: list[SourceReading] = []
-        self.read_wall = 0.0
-        """When budgets and readings were read, in Unix seconds."""
-        self.window_s = 0.0
-        """Over which the canaries' alarms count; 0 where nobody said."""
-        self.windows_boot_s = self.grace_s = 0.0
-        """When the first window began, and how long after its end a window is judged."""
-        self.unreadable = 0
+    name: str
+    is_secret: bool = field(default=False, kw_only=True)
+    """Whether it is given only what the players of a hidden drill may see."""
+    own: OwnSystem = field(default_factory=OwnSystem)
+    shared_timeline: deque[Row] = field(default_factory=lambda: deque(maxlen=ROWS_MAX))
+    _measured_rows: MeasuredRows = field(default_factory=MeasuredRows)
+    incident: str = ""
+    """A drill's last step: ``harm``, ``mitigated`` or ``expired``."""
+    plan: Plan | None = None
+    catalog: Catalog = field(default_factory=Catalog)
+    verdict: Verdict | None = None
+    cluster: str = ""
+    again: str = ""
+    """The command that starts the same canaries."""
+    deployed: ShownDeployment = field(default_factory=ShownDeployment)
+    trouble: Trouble = field(default_factory=Trouble)
+    t: float = 0.0
+    """The latest timestamp in any input."""
+    zero_wall: float | None = None
+    """Unix seconds at the run's beginning."""
+    phase: str = ""
+    phases_begun: dict[str, float] = field(default_factory=dict)
+    ended: str = ""
+    reason: str = ""
+    faults: dict[str, ShownFault] = field(default_factory=dict)
+    _names: dict[str, str] = field(default_factory=dict)
+    """Unique display name by event name: successive faults may share a name."""
+    alarms: dict[str, AlarmState] = field(default_factory=dict)
+    own_alarms: dict[str, str | None] = field(default_factory=dict)
+    """Zone of each custom alarm; empty if the default alarms are used."""
+    refusal_alarms: dict[str, str | None] = field(default_factory=dict)
+    services: WatchedServices = field(default_factory=WatchedServices)
+    limits_ms: list[float] = field(default_factory=list)
+    watchdog_alarms: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    """Coverage gaps that the canaries reported at startup."""
+    never_firing: list[str] = field(default_factory=list)
+    read_only: list[str] = field(default_factory=list)
+    """Endpoints at which they are not allowed to write."""
+    firings: deque[Firing] = field(default_factory=lambda: deque(maxlen=FIRINGS_MAX))
+    unreached: dict[str, str] = field(default_factory=dict)
+    """Receivers whose last notification failed, and why."""
+    canaries_ended: bool = False
+    first_up: set[str] = field(default_factory=set)
+    """Nodes first reported as up. Their peers are polled too, so an unreported peer is down."""
+    up: dict[str, bool] = field(default_factory=dict)
+    """Nodes that are asked for their status: whether they answered the last time."""
+    troubles: dict[str, str] = field(default_factory=dict)
+    """What each of them last said of its health."""
+    added: dict[str, NodeInfo] = field(default_factory=dict)
+    died: dict[str, str] = field(default_factory=dict)
+    """Nodes that exited unexpectedly, and their last output."""
+    leaders: dict[str, str | None] = field(default_factory=dict)
+    redundancy: list[tuple[float, int, int]] = field(default_factory=list)
+    """When it changed: time, groups, groups below."""
+    drained: list[str] = field(default_factory=list)
+    partitions: dict[str, Any] | None = None
+    elections: deque[float] = field(default_factory=lambda: deque(maxlen=400))
+    seconds: dict[int, ProbeSecond] = field(default_factory=dict)
+    urls: dict[str, str] = field(default_factory=dict)
+    """By the endpoint's zone, as are the next two."""
+    answered_s: dict[str, float] = field(default_factory=dict)
+    """When it last gave any answer, be it an error."""
+    errors: dict[str, tuple[float, str]] = field(default_factory=dict)
+    """When a probe last failed, and how."""
+    last_probes: dict[str, tuple[float, Probe]] = field(default_factory=dict)  # with the time at which each was sent
+    log: deque[tuple[float, str, str]] = field(default_factory=lambda: deque(maxlen=LOG_MAX))
+    probes: int = 0
+    probes_failed: int = 0
+    first_probe_s: float = math.inf
+    last_probe_s: float = -math.inf
+    budgets: list[ErrorBudget] = field(default_factory=list)
+    readings: list[SourceReading] = field(default_factory=list)
+    read_wall: float = 0.0
+    """When budgets and readings were read, in Unix seconds."""
+    window_s: float = 0.0
+    """Over which the canaries' alarms count; 0 where nobody said."""
+    windows_boot_s: float = 0.0
+    grace_s: float = 0.0
+    """When the first window began, and how long after its end a window is judged."""
+    unreadable: int = 0
 
     # What comes in.
 
@@ -240,10 +225,12 @@ class PageState:
             handler = _HANDLERS.get(str(event["event"]))
             if handler is not None:
                 handler(self, t, event)
+            if self.is_drill and (row := self._measured_rows.take(event)):
+                self.shared_timeline.append(row)
             self.t = max(self.t, t)
             if event.get("wall") is not None:
                 self.zero_wall = sane(event["wall"]) - t
-        except (KeyError, TypeError, ValueError):
+        except (KeyError, TypeError, ValueError, AttributeError):
             self.unreadable += 1
 
     def take_probe(self, probe: Probe, start_boot_s: float) -> None:
@@ -289,9 +276,14 @@ class PageState:
             good, failed = _answered(line.get("by_op", {}))
             unknown, skipped, sent = (int(line.get(name, 0)) for name in ("unknown", "skipped", "sent"))
             latency = latency_of(line, good + failed + unknown)
+            self.own.take_routes(t, line.get("routes", {}))
         except (KeyError, TypeError, ValueError, AttributeError, OverflowError):
             self.unreadable += 1
             return
+        if self.is_of_own_system:
+            az = str(line.get("az", az))  # one file has the lines of all nodes
+        if REQUEST in line.get("by_op", ()):  # whose errors are all recorded as unknown outcomes
+            failed, unknown = failed + unknown, 0
         second = self._second(t)
         second.sent += sent
         second.good += good
@@ -409,6 +401,7 @@ class PageState:
         if state == "up" and name not in self.up:
             self.first_up.add(name)
         self.up[name] = state != "down"
+        self.troubles[name] = str(event.get("detail") or "unhealthy")[:120]
         if state == "up":
             self.died.pop(name, None)
         if state == "down":
@@ -439,6 +432,13 @@ class PageState:
 
     def _alert(self, t: float, event: Mapping[str, Any]) -> None:
         self._say(t, "alert", f"{event['name']} is {event['state']}")
+        self.own.take_alert(t, event)
+
+    def _alerts(self, t: float, event: Mapping[str, Any]) -> None:
+        self.own.take_watch(event)
+
+    def _incident(self, t: float, event: Mapping[str, Any]) -> None:
+        self.incident = str(event["state"])
 
     def _notify(self, t: float, event: Mapping[str, Any]) -> None:
         if event["result"] == "told":
@@ -474,6 +474,15 @@ class PageState:
             self.log.append(line)
 
     # What is asked of it.
+
+    @property
+    def is_drill(self) -> bool:
+        return self.plan is not None and is_drill(self.plan)
+
+    @property
+    def is_of_own_system(self) -> bool:
+        """Whether it is a game day on the system of a target file."""
+        return self.plan is not None and self.plan.foreign
 
     @property
     def nodes(self) -> list[NodeInfo]:
@@ -521,6 +530,8 @@ _HANDLERS = {
     "node-added": PageState._node_added,
     "alarm": PageState._alarm,
     "alert": PageState._alert,
+    "alerts": PageState._alerts,
+    "incident": PageState._incident,
     "canaries": PageState._canaries,
     "notify": PageState._notify,
     "probe": PageState._probe,

@@ -8,20 +8,24 @@ from typing import Any, Final
 
 from msgspec import to_builtins
 
-from canaries.alarms import ZONE
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.agenda import coming, fault_row, last_faults, phases
 from canaries.dashboard.alarms import alarms, history
 from canaries.dashboard.banner import banner
 from canaries.dashboard.budgets import budget_rows, source_rows
+from canaries.dashboard.drill import drill
 from canaries.dashboard.endpoints import EndpointsView
 from canaries.dashboard.heat import heat
+from canaries.dashboard.own_system import own_system
 from canaries.dashboard.recent import Lately, lately_of
-from canaries.dashboard.state import PageState, percentile_of
+from canaries.dashboard.seconds import percentile_of
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     FileSigns,
     clock,
     each_of,
+    has_load_ended,
     kind_of,
     milliseconds,
     moment_of,
@@ -33,7 +37,7 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from canaries.dashboard.zones import most_troubled, node_row, zone
-from canaries.plan import PROBE_NAMES
+from canaries.dynamodb.plan import PROBE_NAMES
 from reports.metrics import percentile
 from reports.phrases import ago, counted, span
 from reports.rundir import Verdict
@@ -57,6 +61,10 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         listing = {"endpoints": endpoints.sorted_tiles(), "problems": endpoints.problems, "quiet": endpoints.quiet}
     return {
         **to_builtins(listing),
+        "own": own_system(state, now_s, is_live=watched and not has_load_ended(state)),
+        "drill": drill(state),
+        "is_drill": state.is_drill,
+        "is_secret": state.is_secret,
         "run": state.name,
         "title": title_of(state),
         "each": each_of(state),
@@ -128,12 +136,20 @@ def facts_of(state: PageState) -> list[str]:
     plan = state.plan
     if plan is None:
         return [state.name]
-    facts = [state.name, f"on {plan.runtime}" if plan.runtime else ""]
-    if kind_of(state) == "game day":
+    facts = [] if state.is_secret else [state.name]
+    if plan.on_copy:
+        facts.append("on a private copy of your system")
+    elif state.is_of_own_system:
+        facts.append("on your system")
+    elif plan.runtime:
+        facts.append(f"on {plan.runtime}")
+    if kind_of(state) == "game day" and not state.is_secret:
         facts.append(f"seed {plan.seed}")
     if plan.plant:
         facts.append(f"seeded bug: {plan.plant}")
-    return [*filter(None, facts), *([f"cluster {state.cluster}"] if state.cluster and each_of(state) == ZONE else [])]
+    if state.cluster and each_of(state) == ZONE and not state.is_of_own_system:
+        facts.append(f"cluster {state.cluster}")
+    return facts
 
 
 def last_words(state: PageState) -> list[tuple[float, str, str]]:

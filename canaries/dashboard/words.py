@@ -1,4 +1,4 @@
-"""Helpers shared by all panels: kind of run, staleness, and formatting of times and shares. Pure."""
+"""Helpers shared by the dashboard's panels: kind of run, staleness, and formatting of times and shares. Pure."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from typing import Final
 
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.state import PageState, ShownFault
 from reports import wording
 from reports.phrases import latency, percent, span
@@ -54,6 +54,10 @@ def each_of(state: PageState) -> str:
 def over(state: PageState) -> bool:
     """Whether the run has ended or has a verdict."""
     return state.verdict is not None or bool(state.ended)
+
+
+def has_load_ended(state: PageState) -> bool:
+    return over(state) or "quiesce" in state.phases_begun
 
 
 def zones_of(state: PageState) -> list[str]:
@@ -111,4 +115,6 @@ def sentence(text: str) -> str:
 
 
 def place(state: PageState, fault: ShownFault) -> str:
-    return wording.place(fault.targets, state.plan.nodes if state.plan else ())
+    if state.plan is None:
+        return wording.place(fault.targets, ())
+    return wording.place_in(state.plan, fault.targets)

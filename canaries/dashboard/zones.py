@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import Any, Final
 
-from canaries.availability import Window
+from canaries.alarms.availability import Window
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import DARK, PageState
 from canaries.dashboard.words import (
@@ -24,6 +24,7 @@ UNANSWERED_S: Final = 5.0
 """A router is silent once it leaves a probe unanswered so long after its last answer, however long windows are."""
 STRUCK: Final = {
     "power-off": "dark",
+    "disk-lost": "dark",
     "pause": "frozen",
     "hang": "frozen",
     "partition": "cut off",

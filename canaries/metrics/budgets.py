@@ -1,4 +1,7 @@
-"""Error budgets as gauges, so that Grafana shows the live page's figures however little Prometheus keeps. Pure."""
+"""Exports the error budgets of availability objectives as Prometheus gauges. Pure.
+
+So Grafana shows the live page's figures however little Prometheus keeps.
+"""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from blackstart._shared.prometheus import number
-from canaries.availability import Count, Window
+from canaries.alarms.availability import Count, Window
 from canaries.metrics.export import labels_of
 from canaries.metrics.promql import duration, limit_label, quoted
 from canaries.rules.applied import places_of

@@ -13,12 +13,12 @@ from typing import Any, Final, NamedTuple
 
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.tree import Document
-from canaries.alarms import EPSILON, NEEDED, OF, REGIONAL, ZONE, BurnRate, Rule
+from canaries.alarms.evaluation import EPSILON, NEEDED, OF, REGIONAL, ZONE, BurnRate, Rule
+from canaries.alarms.watchdog import SILENT
+from canaries.conditions import SUMMARIES
 from canaries.metrics.promql import duration, last, limit_label, matching, one_of, quoted
 from canaries.rules.applied import alarms_of, too_short
 from canaries.rules.file import AlertRule, AvailabilityRule, RulesFile
-from canaries.services.conditions import SUMMARIES
-from canaries.watchdog import SILENT
 
 OTHER_WINDOW: Final = "blackstart-window-differs"
 SELDOM: Final = "blackstart-scraped-too-seldom"

@@ -16,11 +16,11 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
-from canaries.availability import Cell, Count, Place, Window
+from canaries.alarms.availability import Cell, Count, Place, Window
+from canaries.dynamodb.plan import BAD, FAIL, GOOD, OPERATIONS, UNKNOWN
+from canaries.history.phases import phases_of
 from canaries.metrics.budgets import budget_families
 from canaries.metrics.promql import limit_label
-from canaries.phases import phases_of
-from canaries.plan import BAD, FAIL, GOOD, OPERATIONS, UNKNOWN
 from canaries.sources.counts import RESULTS, SourceReading
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe
@@ -37,7 +37,7 @@ OTHERS: Final = "others"
 
 
 class AlarmSeen(NamedTuple):
-    """One alarm, and whether it is on."""
+    """An alarm's name, zone and whether it is firing, as exported in the canaries' Prometheus metrics."""
 
     name: str
     az: str | None

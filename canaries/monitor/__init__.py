@@ -1,1 +1,4 @@
-"""Standalone canaries: their run directory, and the clusters or endpoints that they monitor."""
+"""The monitor: the long-running ``blackstart canaries`` process, which judges probes and sends notifications.
+
+This package has its run directory, and the clusters or endpoints that it watches.
+"""

@@ -7,25 +7,29 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from canaries.alarm_board import AlarmBoard, alarm_of, own_alarm_of
-from canaries.alarms import REGIONAL, ZONE, AlarmChange, Composite, RefusalRule, Rule, SlowRule
-from canaries.catalog import Severity
-from canaries.incidents import Incident, Incidents, Topic
+from canaries.alarms.board import AlarmBoard, alarm_of, own_alarm_of
+from canaries.alarms.evaluation import REGIONAL, ZONE, AlarmChange, Composite, RefusalRule, Rule, SlowRule
+from canaries.alarms.watchdog import FILE_REFUSED
+from canaries.conditions import ConditionRule
+from canaries.history.catalog import Severity
+from canaries.history.incidents import Incident, Incidents, Topic
 from canaries.monitor.canary_run import CanaryRun, unfinished
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
-from canaries.services.conditions import ConditionRule
 from canaries.trouble import Trouble
-from canaries.watchdog import FILE_REFUSED
-from reports.phrases import latency, percent
+from reports.phrases import latency, percent, shortened
 
 Fields = dict[str, Any]
 WARNING_LABELS = ("warning", "warn", "ticket", "info")
 """Values of a user's label ``severity`` that wake nobody."""
+PAGE_DELAY_MAX_S = 60.0
 
 
 class Announcer:
-    """``say`` prints a line in a style; ``now`` gives Unix seconds. :meth:`watch` comes first."""
+    """Announces the changes of alarms as events and incidents, and holds back those that are to page nobody.
+
+    ``say`` prints a line in a style; ``now`` gives Unix seconds. :meth:`watch` comes first.
+    """
 
     def __init__(
         self,
@@ -65,9 +69,31 @@ class Announcer:
             if incident.name not in self.firing:
                 self._close_incident(incident.name)
 
-    def announce(self, change: AlarmChange) -> None:
+    def announce(self, changes: Sequence[AlarmChange]) -> None:
+        """Announce the changes of one look at the board."""
+        more_within_s = self._more_within_s() if changes else {}
+        for change in changes:
+            self._announce(change, more_within_s.get(change.state))
+
+    def _more_within_s(self) -> dict[str, float]:
+        """By state, how soon the alarms of other endpoints are likely to follow, so that people get one message."""
+        services = self._board.services
+        rules = (self._rules[name] for name in self._board.firing())
+        alarmed = {rule.zone for rule in rules if self._topic(rule) == "availability"} & services.keys()
+        failing = self._trouble.failing & services.keys()
+        within_s = {}
+        if not_yet_alarmed := failing - alarmed:  # probes are spread over their interval
+            interval_s = max(services[name].interval_s for name in not_yet_alarmed)
+            within_s["fired"] = min(interval_s, PAGE_DELAY_MAX_S)
+        if alarmed - failing:  # the end of a window may lie between two recoveries
+            within_s["cleared"] = self._board.windows.length_s
+        return within_s
+
+    def _announce(self, change: AlarmChange, more_within_s: float | None) -> None:
         rule, why = change.rule, self._why(change)
         fields = self._fields(change) | ({"why": why} if why else {})
+        if more_within_s and self._topic(rule) in ("availability", "latency"):
+            fields["more_within_s"] = more_within_s
         if change.state == "cleared":
             self._close_incident(rule.name)
         else:
@@ -169,7 +195,14 @@ class Announcer:
         figure = change.why or f"availability {shown(share)}"
         if change.zone in board.services and (error := self._trouble.errors.get(change.zone or "")):
             return f"{figure}; the last error: {error}"
+        if change.rule.name == REGIONAL and (failing := self._failing_services()):
+            return f"{figure}; failing: {shortened(failing)}"
         return change.why
+
+    def _failing_services(self) -> list[str]:
+        counts = self._board.last.counts if self._board.last else {}
+        failing = {name for (_, name), count in counts.items() if count.good < count.sent}
+        return sorted(failing.intersection(self._board.services))
 
     # Who is paged.
 

@@ -22,7 +22,10 @@ Write = Callable[[], object]
 
 
 class Backlog:
-    """The writes to one directory. Beyond :data:`BYTES_MAX` the oldest are dropped. Thread-safe."""
+    """A queue in memory for the writes to one directory, while its disk is full or fails.
+
+    Beyond :data:`BYTES_MAX` the oldest are dropped. Thread-safe.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.problem = ""

@@ -20,11 +20,11 @@ import msgspec
 from blackstart._shared.boot_id import host_boot_id
 from blackstart._shared.locks import locked
 from blackstart.errors import InputError
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
+from canaries.history.series import copy_database
 from canaries.monitor.backlog import DISK_ERRORS, Backlog
-from canaries.series import copy_database
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
@@ -155,6 +155,11 @@ class CanaryRun:
         """Return the events of the given kinds that earlier canary runs logged in this run directory."""
         return [event for event in self._events if event["event"] in kinds]
 
+    def restore_clearing(self, event: dict[str, Any]) -> None:
+        """Log again that an alarm of the earlier canaries has cleared."""
+        self._events.append(self._take_over(event))
+        self.firing.discard(event["name"])
+
     def close(self, ended: str) -> None:
         """Log the end of the run and unlock."""
         if self.listener is not None:
@@ -236,7 +241,7 @@ class CanaryRun:
         self.log = EventLog(path, self.run.start_boot_s)
 
     def _take_over(self, event: dict[str, Any]) -> dict[str, Any]:
-        """Copy an event from an earlier directory, keeping its wall-clock time."""
+        """Log an event of the past, keeping its wall-clock time."""
         copy = event | times_of(self.run.start_boot_s, wall_s=event["wall"])
         self.backlog.write(partial(self._log, copy))
         return copy

@@ -1,4 +1,4 @@
-"""Format a window of canary results as a line or a table."""
+"""Formats the canaries' availability in one time window for the terminal, as a line or a table."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from collections.abc import Collection, Mapping, Sequence
 
 from rich.table import Column, Table
 
-from canaries.alarm_board import AlarmBoard
-from canaries.alarms import ZONE
-from canaries.availability import Window
-from canaries.phases import PHASES, RECENT
-from canaries.plan import PROBE_NAMES
+from canaries.alarms.availability import Window
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.evaluation import ZONE
+from canaries.dynamodb.plan import PROBE_NAMES
+from canaries.history.phases import PHASES, RECENT
 from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import REFUSALS, SourceReading
 from loadgen.profiles import OpName

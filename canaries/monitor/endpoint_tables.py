@@ -16,14 +16,14 @@ import msgspec
 
 from blackstart.errors import BlackstartError, InputError
 from canaries.config import Endpoint
+from canaries.dynamodb.plan import Key, Round
 from canaries.fleet import CanaryFleet
 from canaries.monitor.canary_run import CanaryRun
-from canaries.plan import Key, Round
-from loadgen.aws_credentials import KeyChain, NoCredentials
+from loadgen.dynamodb.aws_credentials import KeyChain, NoCredentials
+from loadgen.dynamodb.schema import table_body
+from loadgen.dynamodb.table import NOT_DYNAMODB, Admin, TableFailed, await_table, described, error_of
+from loadgen.dynamodb.translate import API, body_of
 from loadgen.profiles import OpName, profile_named
-from loadgen.schema import table_body
-from loadgen.table import NOT_DYNAMODB, Admin, TableFailed, await_table, described, error_of
-from loadgen.translate import API, body_of
 from reports.phrases import span
 from reports.rundir import Probe
 from reports.rundir.layout import replace_file

@@ -1,4 +1,7 @@
-"""Endpoints as a canary target: DynamoDB on AWS, a compatible database or another cluster, and other services."""
+"""Builds the monitor's target from a list of endpoints, and parses those given on the command line.
+
+An endpoint is DynamoDB on AWS, a compatible database, another cluster, or another service.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +16,12 @@ import msgspec
 
 from blackstart.errors import InputError
 from canaries.config import CANARY, ENDPOINT_NAME, Endpoint
+from canaries.dynamodb.plan import STEPS
 from canaries.monitor.canary_run import MonitorTarget
 from canaries.monitor.endpoint_tables import FOR_A_PAGE, EndpointTables
-from canaries.plan import STEPS
 from canaries.watch.argument import split_name
 from loadgen.address import Address, on_aws, proxy_for, region_of
-from loadgen.aws_credentials import KeyChain
+from loadgen.dynamodb.aws_credentials import KeyChain
 from loadgen.fleet import Credentials, on_this_host
 from loadgen.profiles import OpName
 from reports.phrases import named, shortened

@@ -11,9 +11,9 @@ from typing import Literal
 
 import msgspec
 
-from canaries.alarms import Rule
-from canaries.availability import Window
-from canaries.catalog import Entry, QuietPeriod
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Rule
+from canaries.history.catalog import Entry, QuietPeriod
 from canaries.monitor.watchlist import Watchlist
 from canaries.watch.maintenance import PlannedPeriod, is_chosen
 
@@ -42,6 +42,8 @@ def explains(excused: Collection[str], scope: Collection[str], rule: Rule, windo
 
 
 class Excuses:
+    """Tracks which endpoints are expected to fail: in maintenance, under a silence, or in a game day."""
+
     def __init__(self) -> None:
         self.entries: Mapping[str, Entry] = {}
         self.periods: list[QuietPeriod] = []

@@ -1,4 +1,4 @@
-"""Finds the run directory that canaries continue, although their endpoints have changed.
+"""Finds the earlier run directory that restarted canaries should go on using when their endpoints have changed.
 
 A directory is named after the fingerprint of the endpoints that it began with. Its plan has that of the present ones.
 """
@@ -15,9 +15,9 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from blackstart._shared.locks import is_locked
-from canaries.catalog import read_catalog
+from canaries.history.catalog import read_catalog
+from canaries.history.series import Series, select
 from canaries.monitor.canary_run import MonitorTarget
-from canaries.series import Series, select
 from canaries.sources import store
 from reports.rundir import RunDir
 

@@ -1,4 +1,4 @@
-"""Canary processes on the monitor's own machine, which are started again and need no room on its disk.
+"""Runs canary processes on the monitor's own machine, and restarts those that exit. They need no room on its disk.
 
 They exchange their files with the monitor in a spool directory in memory. It copies their records to the run directory.
 """
@@ -22,9 +22,9 @@ from blackstart._shared.locks import is_locked, locked
 from canaries.config import OWNER, SERVICES, CanaryConfig, Endpoint
 from canaries.fleet import SERVICES_PROGRAM, STOP_MARGIN_S, CanaryFleet
 from canaries.monitor.canary_run import CanaryRun
-from canaries.services.orders import ServiceOrders
+from canaries.orders import ServiceOrders
 from loadgen.fleet import on_this_host
-from reports.rundir.probes import ProbeLog
+from reports.rundir.probes import Probe, ProbeLog
 from reports.rundir.tail import Tail
 
 MEMORY: Final = Path("/dev/shm")
@@ -50,7 +50,10 @@ def spool() -> Iterator[Path]:
 
 
 class LocalFleet(CanaryFleet):
-    """The further arguments are those of :class:`CanaryFleet`, whose directory is the spool."""
+    """Runs the canary processes on the monitor's own machine, and restarts those that exit.
+
+    The further arguments are those of :class:`CanaryFleet`, whose directory is the spool.
+    """
 
     def __init__(self, canary_run: CanaryRun, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
@@ -59,6 +62,7 @@ class LocalFleet(CanaryFleet):
         self._copies: dict[str, ProbeLog] = {}
         self._restarts: Counter[str] = Counter()
         self._restart_s: dict[str, float] = {}
+        self._has_probed = False
         self._replace_by_s: float | None = None
         """When the outdated canary of services is killed, unless it has ended by then."""
 
@@ -74,18 +78,29 @@ class LocalFleet(CanaryFleet):
         if SERVICES in self._drivers:
             self._drivers[SERVICES].terminate()
 
-    def died(self) -> None:
-        """Start the canaries that have exited again. If that does not help, their silence raises an alarm."""
+    def probes(self) -> list[Probe]:
+        probes = super().probes()
+        self._has_probed |= bool(probes)
+        return probes
+
+    def died(self) -> str | None:
+        """Start the canaries that have exited again. If that does not help, their silence raises an alarm.
+
+        Only one that crashes before there was any probe gets a message: then the monitor has never worked.
+        """
         now_s = time.monotonic()
         if self._replace_by_s is not None:
             self._replace_services(is_late=now_s > self._replace_by_s)
-            return
+            return None
         for az, driver in list(self._drivers.items()):
             code = driver.poll()
+            if code is not None and code > 0 and not self._has_probed:
+                return super().died()
             if code is not None and now_s >= self._restart_s.get(az, 0.0):
                 self._restart_s[az] = now_s + RESTART_S
                 self._note(f"{self._named(az)} has exited with code {code}, and is restarted; see canaries/{az}.log")
                 self._restart(az)
+        return None
 
     def stop(self) -> list[str]:
         for az in [az for az, driver in self._drivers.items() if az not in self._ready or driver.poll() is not None]:

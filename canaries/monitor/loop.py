@@ -1,4 +1,4 @@
-"""The monitoring loop of ``blackstart canaries``."""
+"""The main loop of ``blackstart canaries``: reads probes, evaluates alarms, and stores and prints availability."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import math
 import signal
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -15,13 +15,16 @@ from rich.live import Live
 from rich.text import Text
 
 from blackstart._shared.documents.units import format_duration
-from canaries.alarm_board import AlarmBoard
-from canaries.alarms import AlarmChange
-from canaries.availability import Window
-from canaries.catalog import Catalog, Entry
+from canaries.alarms.availability import Window
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.evaluation import AlarmChange
+from canaries.alarms.watchdog import DISK_FULL, FILE_REFUSED, Watchdog
 from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
-from canaries.incidents import Incidents, read_incidents
+from canaries.history.catalog import Catalog, Entry
+from canaries.history.incidents import Incidents, read_incidents
+from canaries.history.overview import Overview
+from canaries.history.series import Series
 from canaries.metrics.meter import AlarmSeen, Meter
 from canaries.monitor.announcer import Announcer
 from canaries.monitor.canary_run import CanaryRun, Companion, wall_of
@@ -40,12 +43,9 @@ from canaries.monitor.excuses import Excuses, planned_periods
 from canaries.monitor.publisher import Publisher
 from canaries.monitor.silences import read_silences
 from canaries.monitor.watchlist import Watchlist
-from canaries.overview import Overview
 from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
-from canaries.series import Series
 from canaries.trouble import Trouble, denial_of, reads_only_mark
-from canaries.watchdog import DISK_FULL, FILE_REFUSED, Watchdog
 from reports.phrases import moment, shortened
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
@@ -337,10 +337,9 @@ class CanaryWatch:
             lines.append(f"{rest:,} more have at least as much left: see 'blackstart alarms budgets'")
         return lines
 
-    def _announce(self, changes: Iterable[AlarmChange]) -> None:
-        for change in changes:
-            self.changes.append(change)
-            self._announcer.announce(change)
+    def _announce(self, changes: Sequence[AlarmChange]) -> None:
+        self.changes.extend(changes)
+        self._announcer.announce(changes)
 
     def _say_who_is_silent(self) -> None:
         before, self._silent = self._silent, self.trouble.silent(self.board.each, self.board.windows.begin_s)

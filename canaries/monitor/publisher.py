@@ -1,4 +1,4 @@
-"""Keeps what pages show of the endpoints up to date: the catalog, the last failures, and the status page."""
+"""Keeps the monitor's published data up to date: its endpoint catalog, the last failed probes, and the status page."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from canaries.catalog import FILE, Catalog
+from canaries.alarms.watchdog import MISSED
 from canaries.config import UNRECORDED
-from canaries.incidents import FAILURES_KEPT, FailedProbe, Incident, Incidents
+from canaries.history.catalog import FILE, Catalog
+from canaries.history.incidents import FAILURES_KEPT, FailedProbe, Incident, Incidents
 from canaries.monitor.canary_run import CanaryRun
 from canaries.watch.file import StatusSettings
-from canaries.watchdog import MISSED
 from reports.rundir import Probe
 from reports.rundir.layout import replace_file
 
@@ -31,7 +31,10 @@ ANSWER_S: Final = 60.0
 
 
 class Publisher:
-    """``warn`` gets the reason for which the status page cannot be written. Times are Unix seconds."""
+    """Keeps the monitor's catalog of watched endpoints, their last failed probes and the status page up to date.
+
+    ``warn`` gets the reason for which the status page cannot be written. Times are Unix seconds.
+    """
 
     def __init__(self, canary_run: CanaryRun, incidents: Incidents, warn: Callable[[str], object]) -> None:
         self._directory = canary_run.run.canaries

@@ -21,7 +21,10 @@ T = TypeVar("T")
 
 
 class Reloader(Generic[T]):
-    """Make it before the file is first read, so that no change is missed. Only a regular file is ever read again."""
+    """Reloads the watch file in a thread when it has changed, or at SIGHUP.
+
+    Make it before the file is first read, so that no change is missed. Only a regular file is ever read again.
+    """
 
     def __init__(self, name: str | None) -> None:
         self.results: deque[T | Exception] = deque(maxlen=1)

@@ -1,4 +1,7 @@
-"""Silences that somebody sets by hand: files beside the run directories, which all canaries there heed."""
+"""Stores and reads manual silences: periods in which the alarms of some endpoints page nobody.
+
+They are files beside the run directories, which all canaries there heed.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from canaries.catalog import QuietPeriod
+from canaries.history.catalog import QuietPeriod
 from reports.rundir.layout import replace_file
 
 DIRECTORY: Final = ".canary-silences"

@@ -1,4 +1,4 @@
-"""What ``blackstart canaries`` prints at its end."""
+"""Prints the summary of availability and alarms with which ``blackstart canaries`` ends, as text or JSON."""
 
 from __future__ import annotations
 
@@ -8,10 +8,11 @@ from dataclasses import asdict
 from pathlib import Path
 
 from canaries.fleet import CanaryFleet
+from canaries.history.overview import Overview
 from canaries.monitor.display import ROWS_MAX, phases_table, shown
 from canaries.monitor.loop import CanaryWatch
-from canaries.overview import Overview
 from canaries.trouble import reads_only_mark
+from reports.phrases import shortened
 
 
 def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overview, as_json: bool) -> None:
@@ -34,6 +35,8 @@ def summary(run: Path, fleet: CanaryFleet, watch: CanaryWatch, overview: Overvie
     errors = [(name, error) for name, error in sorted(watch.trouble.errors.items()) if name in watch.board.services]
     for name, error in errors[:ROWS_MAX]:
         watch.console.print(f"endpoint {name}: the last error: {error}", highlight=False, markup=False, soft_wrap=True)
+    if firing := sorted(watch.board.firing()):
+        watch.console.print(f"still firing: {shortened(firing)}", style="bold red", markup=False, soft_wrap=True)
     said = f"{shown(share)} good"
     if refused := watch.trouble.refused:
         refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))

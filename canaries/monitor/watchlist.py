@@ -1,12 +1,12 @@
-"""What the monitor is told besides how to probe."""
+"""The monitor's settings besides how to probe: alarm rules, quiet periods and the status page."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from canaries.alarms import Rule, SlowRule
-from canaries.catalog import Entry
+from canaries.alarms.evaluation import Rule, SlowRule
+from canaries.history.catalog import Entry
 from canaries.watch.file import StatusSettings
 from canaries.watch.maintenance import PlannedPeriod
 
@@ -14,7 +14,7 @@ PROMPT_SHARE: Final = 0.9
 
 
 class Watchlist(NamedTuple):
-    """A reload replaces it whole."""
+    """The monitor's settings besides how to probe, such as rules and silences. A reload replaces them whole."""
 
     entries: Sequence[Entry] = ()
     """Of the endpoints that a watch file describes."""

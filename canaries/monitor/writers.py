@@ -1,4 +1,4 @@
-"""What the command does about the services that canaries write to: it asks first, tries them, and cleans up."""
+"""Gets the user's consent before canaries write to a service, tries the writes first, and cleans them up."""
 
 from __future__ import annotations
 
@@ -10,26 +10,29 @@ from typing import Final
 
 from blackstart.client import BadClient
 from blackstart.errors import Deviation, InputError
-from canaries.services.ledger import DIRECTORY, Ledger
-from canaries.services.orders import ClientOrders, JourneyOrders, Port, Service, ServiceOrders, Writing
-from canaries.services.probing import Failure
-from canaries.services.store import Store
-from canaries.services.writer import prove, store_of
+from canaries.orders import ClientOrders, JourneyOrders, Port, Service, ServiceOrders, Writing
+from canaries.probing import Failure
+from canaries.store import Store
+from canaries.write_log import DIRECTORY, WriteLog
+from canaries.writer import prove, store_of
 from reports.phrases import counted
 
 PATIENCE_S: Final = 30.0
 
 
 class Writers:
-    """Their ledgers lie below ``out``. ``say`` prints a line for the user."""
+    """Gets consent for the services that canaries write to, tries them, and cleans them up.
+
+    Their write logs lie below ``out``. ``say`` prints a line for the user.
+    """
 
     def __init__(self, services: Sequence[Service], out: Path, say: Callable[[str], object]) -> None:
-        self._ledgers = out.absolute() / DIRECTORY
+        self._write_logs = out.absolute() / DIRECTORY
         self._writing = [service for service in services if isinstance(service, Writing)]
         self.writes = {one.name: one.what for one in services if not isinstance(one, Port) and one.what}
         """What each endpoint gets, in words."""
         self._say = say
-        self.orders = ServiceOrders(tuple(services), str(self._ledgers)) if services else None
+        self.orders = ServiceOrders(tuple(services), str(self._write_logs)) if services else None
 
     def require_consent(self, *, allowed: bool) -> None:
         """Raise :class:`InputError` if canaries would write without being allowed to."""
@@ -42,11 +45,11 @@ class Writers:
         for name, what in self.writes.items():
             self._say(f"endpoint {name} gets {what}")
         for orders in self._writing:
-            with self._opened(orders) as (store, ledger):
+            with self._opened(orders) as (store, write_log):
                 if store.blind_spots:
                     self._say(f"endpoint {orders.name}: {store.blind_spots}")
                 try:
-                    has_changed = prove(store, ledger)
+                    has_changed = prove(store, write_log)
                 except Failure as failure:
                     raise InputError(f"endpoint {orders.name} cannot be watched: {failure}") from None
                 if has_changed:
@@ -54,27 +57,27 @@ class Writers:
 
     def say_what_stays(self) -> None:
         for orders in self._journeys():
-            with suppress(InputError), self._opened(orders) as (store, ledger):
-                if store.deletes and ledger.writes():
-                    stay = counted(len(ledger.writes()), "write stays", "writes stay")
+            with suppress(InputError), self._opened(orders) as (store, write_log):
+                if store.deletes and write_log.writes():
+                    stay = counted(len(write_log.writes()), "write stays", "writes stay")
                     self._say(f"{stay} at {orders.name}, to be read after the next start; --delete-writes deletes them")
 
     def delete_all(self) -> None:
-        """Delete what the ledgers of journeys have, if a read still shows it. Raises :class:`Deviation`."""
+        """Delete what the write logs of journeys have, if a read still shows it. Raises :class:`Deviation`."""
         if not self._journeys():
             raise InputError("--delete-writes is for journeys", hint="Give the same --watch or --endpoint, and --out.")
         for orders in self._journeys():
-            with self._opened(orders) as (store, ledger):
+            with self._opened(orders) as (store, write_log):
                 if not store.deletes:
                     self._say(f"nothing is deleted at {orders.name}: its journey has no 'delete'")
                     continue
-                if ledger.facts.proved is None and not ledger.writes():
+                if write_log.facts.proved is None and not write_log.writes():
                     hint = "Use the directory, --out, name and host with which the canaries ran."
-                    raise InputError(f"{self._ledgers} has no record of endpoint {orders.name}", hint=hint)
+                    raise InputError(f"{self._write_logs} has no record of endpoint {orders.name}", hint=hint)
                 try:
-                    deleted = _delete(store, ledger)
+                    deleted = _delete(store, write_log)
                 except Failure as failure:
-                    left = counted(len(ledger.writes()), "write is", "writes are")
+                    left = counted(len(write_log.writes()), "write is", "writes are")
                     raise Deviation(f"{left} left at {orders.name}: {failure}", hint="Try again.") from None
                 self._say(f"{counted(deleted, 'write was', 'writes were')} deleted at {orders.name}")
 
@@ -82,9 +85,9 @@ class Writers:
         return [orders for orders in self._writing if isinstance(orders, JourneyOrders)]
 
     @contextmanager
-    def _opened(self, orders: JourneyOrders | ClientOrders) -> Iterator[tuple[Store, Ledger]]:
+    def _opened(self, orders: JourneyOrders | ClientOrders) -> Iterator[tuple[Store, WriteLog]]:
         try:
-            with store_of(orders, self._ledgers, PATIENCE_S) as opened:
+            with store_of(orders, self._write_logs, PATIENCE_S) as opened:
                 yield opened
         except BlockingIOError:
             hint = "End them first. Further canaries for it need an --out of their own."
@@ -93,19 +96,19 @@ class Writers:
             raise InputError(f"endpoint {orders.name}: {error}") from None
         except (OSError, sqlite3.Error) as error:
             hint = "Choose another place with --out, or move a damaged file away; its writes are then not deleted."
-            raise InputError(f"{self._ledgers / orders.ledger} cannot be used: {error}", hint=hint) from None
+            raise InputError(f"{self._write_logs / orders.write_log} cannot be used: {error}", hint=hint) from None
 
 
-def _delete(store: Store, ledger: Ledger) -> int:
+def _delete(store: Store, write_log: WriteLog) -> int:
     deleted = 0
-    for write in ledger.writes():
+    for write in write_log.writes():
         if store.can_find(write) and store.holds(write):
-            ledger.stop_judging(write)  # first, or a deletion that is cut short would look like a loss
+            write_log.stop_judging(write)  # first, or a deletion that is cut short would look like a loss
             store.delete(write)
-            ledger.remove(write)
+            write_log.remove(write)
             deleted += 1
-    if not deleted and any(write.acknowledged for write in ledger.writes()):
+    if not deleted and any(write.acknowledged for write in write_log.writes()):
         raise Failure("wrong", "no read shows any of them, as when a proxy has lost its backend")
-    for write in ledger.writes():
-        ledger.remove(write)
+    for write in write_log.writes():
+        write_log.remove(write)
     return deleted

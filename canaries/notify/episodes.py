@@ -20,7 +20,10 @@ State = Literal["fired", "cleared", "firing", "heartbeat", "test", "began", "end
 
 @dataclass(frozen=True, slots=True)
 class Notice:
-    """A notification. ``since_s`` is when the alarm fired, or the canaries started (Unix seconds)."""
+    """A notification for the receivers of alarms, such as that an alarm has fired or cleared.
+
+    ``since_s`` is when the alarm fired, or the canaries started (Unix seconds).
+    """
 
     alarm: str
     state: State
@@ -41,6 +44,8 @@ class Notice:
     endpoint: str = ""
     title: str = ""
     link: str = ""
+    more_within_s: float = 0.0
+    """How soon the alarms of other endpoints are likely to change in the same way; 0 if none is."""
 
     @property
     def id(self) -> str:
@@ -85,10 +90,11 @@ class Episodes:
         if event["event"] != "alarm" or (event.get("duplicate") and event["name"] not in self.on):
             return None
         name, why = event["name"], event.get("why", "")
-        share = event["shares"][-1] if event.get("shares") and not why else None
+        share, more_within_s = _availability_in(event), event.get("more_within_s", 0.0)
         if event["state"] == "cleared":
+            end = {"cleared_s": event["wall"], "availability": share, "why": why, "more_within_s": more_within_s}
             begun = self.on.pop(name, None)
-            return begun and replace(begun, state="cleared", cleared_s=event["wall"], availability=share, why=why)
+            return begun and replace(begun, state="cleared", **end)
         if name in self.on or event.get("held"):
             return None
         endpoint = event.get("endpoint") or ""
@@ -109,6 +115,7 @@ class Episodes:
             severity=event.get("severity") or "critical",
             topic=event.get("topic") or "",
             endpoint=endpoint,
+            more_within_s=more_within_s,
             title=event.get("title") or "",
             link=self._link_to(endpoint),
         )
@@ -130,3 +137,12 @@ class Episodes:
         """Faults that were active during the windows that an alarm evaluates."""
         lately = [fault.name for fault in self._healed if fault.at_s > now_s - look_back_s]
         return list(dict.fromkeys([*lately, *self._in]))
+
+
+def _availability_in(event: Mapping[str, Any]) -> float | None:
+    """The latest share of an alarm, unless it is a share of something else, such as fast answers."""
+    is_under_threshold = event.get("topic") == "availability" and event.get("threshold") is not None
+    if not event.get("shares") or (event.get("why") and not is_under_threshold):
+        return None
+    share: float | None = event["shares"][-1]
+    return share

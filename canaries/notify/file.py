@@ -1,4 +1,4 @@
-"""The notify file, which lists alarm receivers.
+"""Defines and reads the notify file, in which the user lists the receivers of alarm notifications.
 
 Addresses, headers and commands may hold secrets, from the environment (``${NAME}``) or typed in. No error text repeats
 a value of this file.
@@ -97,7 +97,12 @@ class Receiver(_Model):
         default={}, description="only alarms with all these labels, or this severity; an empty value: without the label"
     )
     gather: Seconds = Field(
-        default=12.0, ge=0, le=600, description="Slack and Apprise: how long changes are gathered into one message"
+        default=12.0,
+        ge=0,
+        le=600,
+        description="Slack and Apprise: how long changes are gathered into one message. Unless it is 0, a page waits "
+        "one interval longer (at most 1m) while other endpoints fail without an alarm yet, and a clearing one window "
+        "longer while others answer again",
     )
     remind: Seconds | None = Field(
         default=None, ge=1, le=604800, description="Slack and Apprise: interval between reminders of firing alarms"

@@ -167,6 +167,8 @@ class Notifier:
         self._muted: set[str] = set()
         self._episodes = Episodes(watched, look_back_s, game_day, file.link or "")
         self._episodes.on = self._store.notices("episodes")
+        self._cleared = self._store.notices("cleared")
+        """The latest clearing of each alarm."""
         self._marks = GameDayMarks(watched, game_day)
         self._senders = [
             Sender(receiver, self._outbox_of(receiver), self._store, self._say, self._is_alive)
@@ -182,8 +184,11 @@ class Notifier:
         with self._store.lock:
             return set(self._episodes.on)
 
-    def resume(self, events: Sequence[Mapping[str, Any]]) -> None:
-        """Add to the store what only the event log of earlier canaries has. Call it before :meth:`start`."""
+    def resume(self, events: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+        """Add to the store what only the event log of earlier canaries has. Call it before :meth:`start`.
+
+        Returns the clearings that only the store has, as events: the log is not synced, so a power cut takes its end.
+        """
         # The log is replayed beside the stored episodes, since it may lack any event.
         stored, self._episodes.on = self._episodes.on, {}
         changes = []
@@ -198,13 +203,22 @@ class Notifier:
         for notice in changes:
             episode = stored.get(notice.alarm)
             if notice.state == "cleared" and episode and episode.id == notice.id:
-                cleared = {"name": notice.alarm, "state": "cleared", "wall": notice.cleared_s, "why": notice.why}
-                self.hear({"event": "alarm", **cleared})
+                self.hear(_as_event(notice))
+        unlogged = self._clearings_of(logged)
         for name, notice in logged.items():
-            stored.setdefault(name, notice)
+            if name not in unlogged:
+                stored.setdefault(name, notice)
         for sender in self._of_alarms:
             for notice in stored.values():
                 sender.add(notice)
+        return list(map(_as_event, unlogged.values()))
+
+    def _clearings_of(self, episodes: Mapping[str, Notice]) -> dict[str, Notice]:
+        """The stored clearings that have ended these episodes. The others are no longer needed."""
+        for name, cleared in list(self._cleared.items()):
+            if name not in episodes or episodes[name].since_s > (cleared.cleared_s or 0.0):
+                del self._cleared[name]
+        return dict(self._cleared)
 
     def start(self) -> None:
         """Start the threads that store and send."""
@@ -219,6 +233,8 @@ class Notifier:
                 self._muted.clear()
                 self._muted.update(event["alarms"])
             if (notice := self._episodes.hear(event)) is not None:
+                if notice.state == "cleared":
+                    self._cleared[notice.alarm] = notice
                 for sender in self._of_alarms:
                     sender.add(notice)
             if (mark := self._marks.hear(event)) is not None:
@@ -267,6 +283,10 @@ class Notifier:
         remind_s = receiver.remind or NEVER
         epoch_s = time.time() - time.monotonic()
         return Digests(*common, gather_s=receiver.gather, remind_s=remind_s, muted=self._muted, epoch_s=epoch_s)
+
+
+def _as_event(cleared: Notice) -> dict[str, Any]:
+    return {"event": "alarm", "name": cleared.alarm, "state": "cleared", "wall": cleared.cleared_s, "why": cleared.why}
 
 
 def _take_over(sender: Sender, changes: Sequence[Notice], events: Sequence[Mapping[str, Any]]) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from canaries.alarms import REGIONAL
+from canaries.alarms.evaluation import REGIONAL
 from canaries.notify.episodes import Notice
 from canaries.notify.store import Store
 
@@ -68,8 +68,6 @@ class NoticeQueue:
             if notice.alarm in self.firing:
                 return []
             self.firing[notice.alarm] = notice
-            # An event log that has lost its end reopens an episode.
-            self._waiting.pop(f"{notice.id} cleared", None)
         elif notice.state == "cleared" and self.firing.pop(notice.alarm, None) is None:
             return []
         self._waiting[notice.key] = notice
@@ -184,6 +182,7 @@ class RepeatedAlarms(NoticeQueue):
 class Digests(NoticeQueue):
     """An outbox that gathers changes for ``gather_s`` into one message, and reminds of alarms that are not ``muted``.
 
+    Unless ``gather_s`` is 0, it waits longer while every change says that more will follow.
     The aggregate alarm stays in the queue while the alarms of endpoints explain it, and is dropped if it clears
     meanwhile. ``epoch_s`` is the Unix time at which the monotonic clock was 0.
     """
@@ -202,15 +201,16 @@ class Digests(NoticeQueue):
     ) -> None:
         super().__init__(store, name, heartbeat, every_s)
         self._recovered = store.notices(f"recovered/{name}")
-        self._gather_s = gather_s
+        self._gather_s = self._wait_s = gather_s
         self._remind_s = remind_s
         self._muted = muted
         self._epoch_s = epoch_s
         self._gathered_s = self._reminder_s = 0.0
 
     def add(self, notice: Notice, now_s: float) -> list[Notice]:
-        if self._changes_due_s() > now_s + self._gather_s:
-            self._gathered_s = now_s + self._gather_s
+        wait_s = self._gather_s + notice.more_within_s if self._gather_s else 0.0
+        if self._changes_due_s() > now_s + wait_s:
+            self._gathered_s, self._wait_s = now_s + wait_s, wait_s
         if not self.firing:
             self._reminder_s = now_s + self._remind_s
         is_end = notice.state == "cleared" and notice.alarm in self.firing
@@ -237,8 +237,8 @@ class Digests(NoticeQueue):
         return [notice for notice in self._waiting.values() if notice is not aggregate]
 
     def hurry(self) -> None:
-        self._gathered_s -= self._gather_s
-        self._gather_s = 0.0
+        self._gathered_s -= self._wait_s
+        self._gather_s = self._wait_s = 0.0
 
     def _message(self, now_s: float) -> tuple[Notice, ...]:
         if now_s >= self._changes_due_s():

@@ -1,4 +1,4 @@
-"""Silences in Alertmanager for the alarms that one game day expects.
+"""Creates silences in Alertmanager, so that the alarms that a game day expects page nobody.
 
 A silence matches one alarm of one run, so the same alarm of anything else still wakes somebody. It expires by itself,
 whatever becomes of the run.

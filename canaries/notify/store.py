@@ -1,4 +1,4 @@
-"""``canaries/outbox.sqlite``: the open episodes, and the notifications that each receiver is still owed.
+"""Keeps firing alarms and undelivered notifications across restarts, in ``canaries/outbox.sqlite``.
 
 Memory holds everything, so that paging never depends on the disk. A thread copies the changes to the file, as many in
 one synced transaction as have come since the last. After an error, it tries to write the whole state until that works.

@@ -1,4 +1,4 @@
-"""A test file in promtool's format, with Prometheus' notations for series, values and durations."""
+"""Parses the test files of ``promtool test rules``, with Prometheus' notations for series, values and durations."""
 
 from __future__ import annotations
 

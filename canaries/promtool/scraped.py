@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
-from canaries.availability import Cell, Window
+from canaries.alarms.availability import Cell, Window
 from canaries.metrics.promql import duration
 from canaries.promtool.file import InputSeries
 from canaries.rules.file import AlertRule

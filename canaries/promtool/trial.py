@@ -1,4 +1,4 @@
-"""Plays a test file of promtool through Blackstart's own alarms."""
+"""Runs the tests of a ``promtool test rules`` file through Blackstart's own alarms, and compares the alerts."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from pathlib import Path
 
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.tree import Document
-from canaries.alarms import Rule, alarms_for
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Rule, alarms_for
+from canaries.alarms.watchdog import SILENT
 from canaries.metrics.export import HEARTBEAT, OTHER_WINDOW, SELDOM, labels_of
 from canaries.metrics.promql import duration, matching, quoted
 from canaries.promtool.file import PromtoolFile, RuleTestGroup
@@ -21,7 +22,6 @@ from canaries.rules.applied import alarms_of
 from canaries.rules.case import WINDOWS_MAX
 from canaries.rules.file import AlertRule
 from canaries.rules.trial import AlarmMismatch, CaseOutcome
-from canaries.watchdog import SILENT
 
 
 def tried(file: PromtoolFile, document: Document, beside: Path) -> list[CaseOutcome]:

@@ -15,8 +15,8 @@ from itertools import groupby, pairwise
 from operator import itemgetter
 from typing import NamedTuple
 
+from canaries.history.series import COARSE_S, block_of
 from canaries.rules.objective import Objective
-from canaries.series import COARSE_S, block_of
 
 
 class Totals(NamedTuple):

@@ -8,7 +8,7 @@ from typing import Any
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.tree import Document
 from blackstart._shared.documents.units import format_duration
-from canaries.alarms import BurnRate, Composite, Rule
+from canaries.alarms.evaluation import BurnRate, Composite, Rule
 from canaries.rules.file import AlertRule, RulesFile
 
 

@@ -18,9 +18,9 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
+from canaries.history.series import COARSE_S, block_of
 from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
 from canaries.rules.objective import DEFAULT, Objective
-from canaries.series import COARSE_S, block_of
 from reports.rundir import read_events
 from reports.rundir.layout import replace_file
 

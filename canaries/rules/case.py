@@ -11,7 +11,7 @@ from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart.options import Strict
-from canaries.plan import PROBE_NAMES
+from canaries.dynamodb.plan import PROBE_NAMES
 
 WINDOWS_MAX: Final = 400_000
 """More than a year of them, five minutes each."""

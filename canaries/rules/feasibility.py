@@ -1,4 +1,4 @@
-"""Which alarms can never fire, given what the canaries send. Pure."""
+"""Finds the alarm rules that no outage can fire, given which probes the canaries send and how often. Pure."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from blackstart._shared.documents.units import format_duration
-from canaries.alarms import BurnRate, Composite, Rule
+from canaries.alarms.evaluation import BurnRate, Composite, Rule
 from reports.phrases import listed
 
 

@@ -19,7 +19,7 @@ from blackstart._shared.documents.problems import DocumentError, in_order, sugge
 from blackstart._shared.documents.tree import Document
 from blackstart._shared.documents.variables import Variables
 from blackstart.options import Strict
-from canaries.alarms import Missing
+from canaries.alarms.evaluation import Missing
 from canaries.rules.case import Case
 from canaries.rules.objective import Objective
 from canaries.rules.values import NAME, SHARE_PATTERN, Duration, LatencyLimit, Level, Operation, Share, Target, in_ms
@@ -234,7 +234,9 @@ class RulesFile(Strict):
     version: Literal[1] = Field(description="of this format")
     objectives: list[Objective] = Field(default=[], max_length=OBJECTIVES_MAX)
     rules: list[AlertRule] = Field(default=[], min_length=1, max_length=RULES_MAX)
-    disable: list[str] = Field(default=[], description="built-in alarms to turn off: names, or patterns such as cfa-*")
+    disable: list[str] = Field(
+        default=[], description="built-in customer-facing alarms to turn off: names, or patterns such as cfa-*"
+    )
     tests: list[Case] = Field(default=[], description="for `blackstart alarms test`")
 
     @property

@@ -10,8 +10,8 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from blackstart.options import Strict
+from canaries.history.series import KEPT_S
 from canaries.rules.values import NAME, LatencyLimit, Operation, Share, Target, in_ms
-from canaries.series import KEPT_S
 from reports.phrases import counted, latency
 
 MONTH: Final = "1M"

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.tree import Document
-from canaries.alarms import Rule, alarms_for
-from canaries.availability import Window
-from canaries.plan import OPERATIONS, SERVICE_STEPS
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Rule, alarms_for
+from canaries.dynamodb.plan import OPERATIONS, SERVICE_STEPS
 from canaries.rules.applied import applied
 from canaries.rules.case import Case, Runs, T, said, spread
 from canaries.rules.file import RulesFile

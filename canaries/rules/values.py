@@ -9,7 +9,7 @@ from pydantic import AfterValidator, BeforeValidator, WithJsonSchema
 
 from blackstart._shared.documents.problems import suggest
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
-from canaries.plan import PROBE_NAMES
+from canaries.dynamodb.plan import PROBE_NAMES
 
 NAME: Final = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
 _PERCENT: Final = re.compile(r"(\d+(?:\.\d+)?)\s*%")

@@ -1,4 +1,4 @@
-"""Requests, counted as DynamoDB's service level agreement counts them. Pure.
+"""Counts requests by result, as DynamoDB's service level agreement does, to compute availability. Pure.
 
 Only server errors cost availability: a client error or a throttle is an answer. We are stricter than AWS in two ways.
 A request with no answer, or a wrong one, is a server error; and a window without requests has no availability.

@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from canaries.sources.api import Api, plain
+from canaries.sources.api import DIRECT, Access, Api, plain
 from canaries.sources.counts import RESULTS, Counts, Labels, Result, Span, UnreadableSource
 
 WINDOW: Final = "$window"
@@ -34,9 +34,14 @@ class Prometheus:
     """A data source that queries Prometheus. ``authorization`` is a file with that header, reread as tokens rotate."""
 
     def __init__(
-        self, url: str, query: str = QUERY, authorization: str | None = None, limit_s: float | None = None
+        self,
+        url: str,
+        query: str = QUERY,
+        authorization: str | None = None,
+        limit_s: float | None = None,
+        access: Access = DIRECT,
     ) -> None:
-        self._api = Api(url, authorization, limit_s or LIMIT_S)
+        self._api = Api(url, authorization, limit_s or LIMIT_S, access=access)
         self._query = query
 
     def count(self, span: Span) -> Counts:

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from canaries.series import BLOCKS_KEPT, COARSE_S, Database, block_of, keep_newest, select, selecting
+from canaries.history.series import BLOCKS_KEPT, COARSE_S, Database, block_of, keep_newest, select, selecting
 from canaries.sources.counts import RESULTS, Counts, Labels, Requests, SourceReading
 
 FILE: Final = "sources.sqlite"

@@ -1,4 +1,7 @@
-"""Writes the status page. Of the user's words, the template gets only titles and groups, so it can leak no others."""
+"""Writes the public status page, which shows customers the health of the watched endpoints.
+
+Of the user's words, the template gets only titles and groups, so it can leak no others.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +15,12 @@ from typing import Any, Final
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from canaries.availability import Count
-from canaries.catalog import Catalog, Entry
-from canaries.incidents import Incident, read_incidents
-from canaries.series import KEPT_S
-from canaries.uptime import DAY_S, DAYS, DailyUptime
-from canaries.watchdog import SILENT
+from canaries.alarms.availability import Count
+from canaries.alarms.watchdog import SILENT
+from canaries.history.catalog import Catalog, Entry
+from canaries.history.incidents import Incident, read_incidents
+from canaries.history.series import KEPT_S
+from canaries.history.uptime import DAY_S, DAYS, DailyUptime
 from reports.phrases import percent, shortened
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
@@ -30,10 +33,14 @@ HEADLINES: Final = {
 }
 """By state, the worst first."""
 INCIDENTS_MAX: Final = 20
+SAME_TIME_S: Final = 60
 
 
 class StatusPage:
-    """A status page in ``directory``. ``records`` is the run's directory ``canaries``. For one thread at a time."""
+    """Writes the public status page of the watched endpoints, as static files in ``directory``.
+
+    ``records`` is the run's directory ``canaries``. For one thread at a time.
+    """
 
     def __init__(self, directory: Path, title: str, records: Path) -> None:
         self._directory = directory
@@ -123,14 +130,28 @@ def _state_during(incident: Incident) -> str:
 def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> list[dict[str, Any]]:
     """Open incidents, then the newest. Alarms that fired and cleared in the same minutes make one row."""
     rows: dict[tuple[bool, float, float, str], dict[str, Any]] = {}
+    outages = defaultdict(list)
+    for incident in incidents:
+        if _state_during(incident) == "outage":
+            outages[incident.endpoint].append(incident)
     for incident in incidents:
         state = _state_during(incident)
         if incident.endpoint not in titles or state == "operational":
             continue
-        key = (incident.cleared is None, incident.fired // 60, (incident.cleared or 0) // 60, state)
+        if incident.topic == "latency" and any(_explains(outage, incident) for outage in outages[incident.endpoint]):
+            continue
+        key = (incident.cleared is None, incident.fired // SAME_TIME_S, (incident.cleared or 0) // SAME_TIME_S, state)
         row = rows.setdefault(key, {"state": state, "begin": incident.fired, "end": incident.cleared, "titles": set()})
         row["titles"].add(titles[incident.endpoint])
     return [rows[key] for key in sorted(rows, reverse=True)[:INCIDENTS_MAX]]
+
+
+def _explains(outage: Incident, slowness: Incident) -> bool:
+    """Whether a latency alarm only repeats an outage: a user's rule counts failed requests as slow."""
+    begins_with_it = slowness.fired >= outage.fired - SAME_TIME_S
+    if outage.cleared is None:
+        return begins_with_it and (slowness.cleared is None or slowness.cleared >= outage.fired)
+    return begins_with_it and slowness.cleared is not None and slowness.cleared <= outage.cleared + SAME_TIME_S
 
 
 def _maintenance_rows(catalog: Catalog, titles: Mapping[str, str], now: float) -> list[dict[str, Any]]:

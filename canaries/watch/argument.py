@@ -1,4 +1,4 @@
-"""The forms of ``--endpoint`` that stand for other services than DynamoDB. Pure."""
+"""Parses an ``--endpoint`` argument that names a service other than DynamoDB into an entry of a watch file. Pure."""
 
 from __future__ import annotations
 

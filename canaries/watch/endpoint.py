@@ -8,11 +8,12 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
+from blackstart._shared.web.tls_settings import TlsSection
 from blackstart.options import Strict, dashed
 from blackstart.plugins import NAME_PATTERN
 from canaries.config import ENDPOINT_NAME
 from canaries.notify.file import Seconds
-from canaries.services.page import origin_of
+from canaries.page import origin_of
 from loadgen.address import Address
 from loadgen.clients import SHIPPED
 
@@ -21,7 +22,7 @@ READING: Final = ("GET", "HEAD")
 _WRITING: Final = ("host", "recheck", "expires")
 FIELDS: Final = {
     "url": ("table", "region"),
-    "http": ("method", "headers", "body", "ca_file", "expect"),
+    "http": ("method", "headers", "body", "tls", "ca_file", "expect"),
     "tcp": (),
     "journey": (*_WRITING, "limit"),
     "client": (*_WRITING, "settings", "password"),
@@ -99,7 +100,7 @@ Statuses = Annotated[
 
 
 class Expected(Strict):
-    """What the answer to a request for a URL must be like."""
+    """The conditions that the answer to a request for a URL must meet."""
 
     status: Statuses = Field(default=[], description="one or several; by default, 2xx")
     body: Pattern | None = Field(default=None, description="a regular expression to be found in it")
@@ -151,7 +152,8 @@ class WatchedEndpoint(Strict):
     headers: dict[HeaderName, Annotated[str, AfterValidator(_header_value)]] = Field(
         default={}, description="with http: to send, such as {Authorization: 'Bearer ${TOKEN}'}"
     )
-    ca_file: str | None = Field(default=None, description="with http: authorities to trust instead of the system's")
+    tls: TlsSection = None
+    ca_file: str | None = Field(default=None, description="with http: short for tls.ca-file")
     expect: Expected = Expected()
     host: str | None = Field(default=None, description="where it writes: a journey's URL, or a client's host name")
     settings: dict[str, str | int] = Field(default={}, description="for the client, such as port, user and database")
@@ -186,6 +188,8 @@ class WatchedEndpoint(Strict):
     def has_what_its_fields_need(self) -> WatchedEndpoint:
         if self.body is not None and self.method in READING:
             raise ValueError("a 'body' to send needs a method such as POST; one to look for belongs in 'expect'")
+        if self.ca_file and self.tls:
+            raise ValueError("write 'ca-file' into 'tls'")
         if self.public and not self.title:
             raise ValueError("a public endpoint needs a 'title', since its name may be an address")
         return self

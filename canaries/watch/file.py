@@ -1,4 +1,4 @@
-"""The fields of a watch file, and how it is read."""
+"""Defines, reads and validates the watch file, in which the user lists the endpoints that canaries probe."""
 
 from __future__ import annotations
 
@@ -14,11 +14,13 @@ from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.variables import Variables
+from blackstart._shared.web.tls_settings import TlsSection
 from blackstart.options import Strict
 from canaries.config import FRESH_EVERY, TABLE
+from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.notify.file import Seconds
-from canaries.plan import ALL_OPERATIONS
-from canaries.services.page import origin_of
+from canaries.page import origin_of
+from canaries.sources.api import Access, Tenant, UseProxy
 from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
 from canaries.watch.endpoint import URL_SCHEMA, Name, Table, WatchedEndpoint
@@ -53,6 +55,9 @@ class SecondSource(Strict):
     )
     query: str = Field(default=QUERY, description="PromQL for the requests of one window")
     authorization_file: str | None = Field(default=None, description="holds the Authorization header: Bearer TOKEN")
+    tenant: Tenant = None
+    tls: TlsSection = None
+    use_proxy: UseProxy = False
     histories: str | None = Field(default=None, description="the --out of blackstart load, or one of its runs")
 
     @field_validator("query")
@@ -70,6 +75,8 @@ class SecondSource(Strict):
             raise ValueError("a source has either 'prometheus' or 'histories'")
         if self.prometheus is None and self.model_fields_set & {"query", "authorization_file"}:
             raise ValueError("only 'prometheus' has a 'query' or an 'authorization-file'")
+        if self.prometheus is None and self.model_fields_set & set(Access._fields):
+            raise ValueError("only 'prometheus' has a 'tenant', 'tls' or 'use-proxy'")
         return self
 
 
@@ -81,7 +88,7 @@ class StatusSettings(Strict):
 
 
 class WatchFile(Strict):
-    """What canaries watch. Without endpoints, that is the cluster that you started."""
+    """The endpoints that canaries watch. Without any, they watch the cluster that you started."""
 
     version: Literal[1] = Field(description="of this format")
     endpoints: list[WatchedEndpoint] = Field(default=[], min_length=1, max_length=PAGES_MAX)

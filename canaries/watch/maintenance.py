@@ -1,4 +1,4 @@
-"""The periods of a watch file in which nobody is paged: once, or weekly in a time zone."""
+"""Defines a watch file's maintenance periods, in which alarms page nobody: once, or weekly in a time zone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Turns the entries of a watch file into the canaries' endpoints and orders."""
+"""Turns the entries of a watch file into the endpoints and probe settings that canary processes are given."""
 
 from __future__ import annotations
 
@@ -12,12 +12,14 @@ from urllib.parse import parse_qsl, urlsplit
 import msgspec
 
 from blackstart._shared.documents import source
+from blackstart._shared.web.tls import USUAL, Tls, UnusableFiles
+from blackstart._shared.web.tls_settings import tls_of
 from blackstart.errors import InputError
-from canaries.catalog import Entry
 from canaries.config import Endpoint
-from canaries.services.orders import ClientOrders, JourneyOrders, Page, Port, Service
-from canaries.services.page import origin_of, tls_context
-from canaries.services.rechecks import EXPIRY_MARGIN
+from canaries.history.catalog import Entry
+from canaries.orders import ClientOrders, JourneyOrders, Page, Port, Service
+from canaries.page import origin_of
+from canaries.rechecks import EXPIRY_MARGIN
 from canaries.watch.endpoint import READING, WatchedEndpoint
 from loadgen.address import proxy_for, region_of
 from loadgen.clients import SHIPPED
@@ -29,6 +31,8 @@ if TYPE_CHECKING:
 
 
 class Resolved(NamedTuple):
+    """A watch file's entry, resolved into an endpoint, the settings of its canary, and warnings."""
+
     endpoint: Endpoint
     service: Service | None = None
     """None for DynamoDB."""
@@ -91,16 +95,22 @@ def _content_type(body: str | None) -> dict[str, str]:
     return {"Content-Type": "application/json" if is_json else "application/x-www-form-urlencoded"}
 
 
+def _usable(tls: Tls, entry: WatchedEndpoint) -> Tls:
+    """Raises :class:`InputError`: a mistake in the settings must not look like an outage."""
+    try:
+        if tls != USUAL:
+            tls.context()
+    except UnusableFiles as error:
+        raise InputError(f"endpoint {entry.called}: {error}") from None
+    return tls
+
+
 def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Resolved:
-    ca_file = entry.ca_file and str(Path(entry.ca_file).expanduser().absolute())
     try:
         proxy_for(origin_of(url))
-        if ca_file:
-            tls_context(ca_file)
     except ValueError as error:
         raise InputError(str(error)) from None
-    except OSError as error:
-        raise InputError(f"endpoint {entry.called}: {ca_file} cannot be read as certificates: {error}") from None
+    tls = Tls(entry.ca_file) if entry.ca_file else tls_of(entry.tls)
     shown = _shown(url, variables)
     sent = [url, entry.body or "", *entry.headers.values()]
     secrets = [value for value in variables.values() if any(value in text for text in sent)]
@@ -111,7 +121,7 @@ def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Res
         url=url,
         method=entry.method,
         headers=_content_type(entry.body) | entry.headers,
-        ca_file=ca_file,
+        tls=_usable(tls, entry),
         statuses=tuple(entry.expect.status),
         body=entry.expect.body,
         wanted_headers=entry.expect.headers,
@@ -125,7 +135,7 @@ def _page(entry: WatchedEndpoint, url: str, variables: Mapping[str, str]) -> Res
 
 
 def _writing(entry: WatchedEndpoint, *identity: object) -> dict[str, Any]:
-    """The fields of all orders that write. Another ``identity`` begins another ledger."""
+    """The fields of all orders that write. Another ``identity`` begins another write log."""
     ages_s = sorted(set(entry.recheck))
     if entry.expires is not None and ages_s:
         # A read must have time to be confirmed before the write may be gone.
@@ -134,7 +144,7 @@ def _writing(entry: WatchedEndpoint, *identity: object) -> dict[str, Any]:
     return {
         "name": entry.called,
         "host": entry.host,
-        "ledger": f"{digest[:16]}.sqlite",
+        "write_log": f"{digest[:16]}.sqlite",
         "ages_s": tuple(ages_s),
         "expires_s": entry.expires,
     }
@@ -144,7 +154,11 @@ def _journey(entry: WatchedEndpoint, path: Path, variables: Mapping[str, str]) -
     from loadgen.journey.file import parse  # only here, since it needs an HTML parser
 
     text = source.read_text(path)
-    journey, used = parse(text, str(path), os.environ)
+    journey, used = file = parse(text, str(path), os.environ)
+    _usable(file.tls(), entry)
+    if journey.updates:
+        hint = "Record how you create and delete an item."
+        raise InputError(f"{path} replaces one value, and canaries need writes that they can read again", hint=hint)
     if not journey.delete and entry.limit is None:
         raise InputError(
             f"{path} has no 'delete', so a canary would fill {entry.called} without end",

@@ -1,4 +1,4 @@
-"""Finds the series that a PromQL query reads. Pure."""
+"""Finds the time series that a PromQL query reads. Pure."""
 
 from __future__ import annotations
 

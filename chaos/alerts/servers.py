@@ -1,4 +1,4 @@
-"""Asks Prometheus for its rules and alerts, and Alertmanager for what it does with them."""
+"""Reads rules and alerts from the user's Prometheus, and how they are handled from the user's Alertmanager."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 import msgspec
 
 from blackstart._shared.documents.problems import suggest
+from blackstart._shared.web.tls_settings import tls_of
 from blackstart.errors import InputError
 from canaries.metrics.promql import milliseconds
-from canaries.sources.api import Api, plain
+from canaries.sources.api import Access, Api, plain
 from canaries.sources.counts import UnreadableSource
 from chaos.alerts.settings import Server
 from chaos.engine.probes.asking import ProbeTarget
@@ -21,15 +22,26 @@ from reports.alerts.timeline import Rule
 
 LIMIT_S: Final = 4.0
 POINTS_MAX: Final = 1000
+STATES: Final = {
+    "pending": "pending",
+    "firing": "firing",
+    "alerting": "firing",
+    "recovering": "firing",
+    "inactive": "",
+    "normal": "",
+}
+"""Those of Prometheus and of Grafana, which may add a reason, as in ``Normal (NoData)``."""
+STAND_INS: Final = {"nodata": "DatasourceNoData", "error": "DatasourceError"}
+"""In these states, Grafana fires an alert of another name in the place of the rule's own."""
 T = TypeVar("T")
 
 
 class Unreadable(Exception):
-    """The message names the server, and holds no secret."""
+    """Raised if Prometheus or Alertmanager cannot be read. The message names the server, and holds no secret."""
 
 
 class Alert(NamedTuple):
-    """One of a rule's alerts."""
+    """One alert of a Prometheus rule, identified by its name and labels."""
 
     name: str
     labels: tuple[tuple[str, str], ...]
@@ -51,7 +63,7 @@ class _Alerts(msgspec.Struct):
 class _Rule(msgspec.Struct, rename="camel"):
     type: str
     name: str
-    query: str
+    query: str = ""
     duration: float = 0.0
     labels: dict[str, str] = {}
     last_error: str = ""
@@ -77,7 +89,10 @@ class _Received(msgspec.Struct):
 
 
 class Servers:
-    """Each request raises :class:`Unreadable`. ``reach`` says how to get to a node."""
+    """A read-only client of the user's Prometheus and Alertmanager.
+
+    Each request raises :class:`Unreadable`. ``reach`` says how to get to a node.
+    """
 
     def __init__(self, prometheus: Server, alertmanager: Server | None, reach: Callable[[str], ProbeTarget]) -> None:
         self.has_alertmanager = alertmanager is not None
@@ -90,7 +105,9 @@ class Servers:
         target = self._reach(server.node) if server.node else ProbeTarget()
         if server.node and not target.address:
             raise Unreadable(f"{who} is off")
-        api = Api(server.url.replace(ADDRESS, target.address), server.authorization_file, LIMIT_S, target.connect)
+        url = server.url.replace(ADDRESS, target.address)
+        access = Access(server.tenant, tls_of(server.tls), server.use_proxy)
+        api = Api(url, server.authorization_file, LIMIT_S, target.connect, access)
         try:
             return msgspec.json.decode(api.get(path, parameters), type=kind)
         except UnreadableSource as error:
@@ -111,8 +128,17 @@ class Servers:
 
     def alerts(self) -> dict[Alert, str]:
         """Whether each active alert is ``pending`` or ``firing``."""
-        found = self._get("Prometheus", "/api/v1/alerts", _Answer[_Alerts]).data.alerts
-        return {_alert_of(alert.labels): alert.state for alert in found if alert.state in ("pending", "firing")}
+        active = {}
+        for alert in self._get("Prometheus", "/api/v1/alerts", _Answer[_Alerts]).data.alerts:
+            state = alert.state.partition(" (")[0].lower()
+            if state in STAND_INS:
+                names = {NAME: STAND_INS[state], "rulename": alert.labels.get(NAME, "")}
+                active[_alert_of(alert.labels | names)] = "firing"
+            elif state not in STATES:
+                raise Unreadable(f"Prometheus has an alert in the unknown state '{plain(alert.state)}'")
+            elif STATES[state]:
+                active[_alert_of(alert.labels)] = STATES[state]
+        return active
 
     def received(self) -> dict[str, list[tuple[dict[str, str], str]]]:
         """By name, the labels of Alertmanager's alerts, each with ``active``, ``silenced`` or ``inhibited``."""

@@ -1,4 +1,4 @@
-"""Where a target file's Prometheus and Alertmanager are."""
+"""The settings of a target file that say where its Prometheus and Alertmanager are."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from typing import Any
 
 from pydantic import Field, model_validator
 
+from blackstart._shared.web.tls_settings import TlsSection
 from blackstart.options import Strict
+from canaries.sources.api import Tenant, UseProxy
 from chaos.playbook.questions import ADDRESS, Url
 
 
@@ -16,6 +18,9 @@ class Server(Strict):
     url: Url = Field(description="without /api; {address} stands for that of 'node'")
     node: str | None = Field(default=None, description="the node or role that it runs on, if it has no fixed address")
     authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
+    tenant: Tenant = None
+    tls: TlsSection = None
+    use_proxy: UseProxy = False
 
     @model_validator(mode="before")
     @classmethod

@@ -24,31 +24,43 @@ SELECTORS_MAX: Final = 100
 
 
 class State(NamedTuple):
+    """The state of one alert in Prometheus and, while it is firing, in Alertmanager."""
+
     prometheus: str
     alertmanager: str = ""
 
 
 class AlertWatch:
-    """``named`` are the playbook's alerts, and ``now`` is the run's clock. Raises ``Unreadable`` or ``InputError``."""
+    """Polls the user's alerts during a game day, and writes each change to the timeline.
 
-    def __init__(self, servers: Servers, named: Sequence[str], now: Callable[[], float], emit: Emit) -> None:
+    ``named`` are the playbook's alerts, ``pages`` selects those that page, and ``now`` is the run's clock.
+
+    Raises ``Unreadable`` or ``InputError``.
+    """
+
+    def __init__(
+        self, servers: Servers, named: Sequence[str], now: Callable[[], float], emit: Emit, pages: str = ""
+    ) -> None:
         self._rules, _ = servers.rules()
         refuse_unknown(named, self._rules)
+        if pages and selector_of(pages).name:  # labels that no rule has are a result: nobody is paged
+            refuse_unknown([pages], self._rules)
         servers.received()
         self._servers = servers
         self._named = named
+        self._pages = pages
         self._now = now
         self._emit = emit
         self._active: dict[Alert, State] = {}
         self._fired: frozenset[Alert] = frozenset()
         self._read_s = -math.inf
         self._trouble = ""
+        self._is_blind = False
         self._polling: ExitStack | None = None
 
     def start(self) -> None:
-        self._emit(
-            "alerts", state="begin", rules=msgspec.to_builtins(self._rules), alertmanager=self._servers.has_alertmanager
-        )
+        rules = msgspec.to_builtins(self._rules)
+        self._emit("alerts", state="begin", rules=rules, alertmanager=self._servers.has_alertmanager, pages=self._pages)
         self._read_s = self._now()
         self._look()
         self._polling = ExitStack()
@@ -88,8 +100,10 @@ class AlertWatch:
             alerts, received = self._servers.alerts(), self._servers.received()
         except Unreadable as error:
             self._trouble = str(error)
+            self._note_blindness()
             return
         self._note_gap()
+        self._is_blind = False
         self._read_s, self._trouble = self._now(), ""
         active = {}
         for alert, state in alerts.items():
@@ -100,6 +114,12 @@ class AlertWatch:
         # Replaced, not changed, since other threads read them.
         self._active = active
         self._fired |= {alert for alert, state in active.items() if state.prometheus == "firing"}
+
+    def _note_blindness(self) -> None:
+        """For the live page, which must not wait for the gap's end."""
+        if not self._is_blind and self._now() - self._read_s > GAP_S:
+            self._is_blind = True
+            self._emit("alerts", state="unreadable")
 
     def _note_gap(self) -> None:
         if (silent_s := self._now() - self._read_s) > GAP_S:

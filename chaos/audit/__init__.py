@@ -1,8 +1,7 @@
 """The audit of a Compose project: a standard series of ordinary game days on private copies.
 
-``copy/`` makes, isolates and removes a copy, and ``startup`` starts it. ``discovery`` looks at it, with ``load/`` and
-``data/``, and ``controls/`` proves that a loss would be seen. ``series`` and ``playbooks`` plan the faults, and
-``gaps`` names what they cannot test. ``runner`` plays one experiment, ``routes`` and ``analysis`` read its evidence,
-and ``sightings`` weighs several plays. ``auditor`` replays suspects on one copy, ``findings`` keeps the result, and
-``copies`` shares the series out among several.
+``copy/`` makes, isolates and removes a copy. ``discovery/`` starts it and looks at it, with ``load/`` and ``data/``,
+and ``controls/`` proves that a loss would be seen. ``planning/`` chooses the experiments, and names what they cannot
+test. ``playing/`` plays each until its answer is known, on several copies side by side. ``judging/`` reads the
+evidence, weighs several plays against each other, and keeps the findings. ``rehearsals/`` are played on request.
 """

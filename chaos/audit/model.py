@@ -1,13 +1,17 @@
-"""What an audit knows about a project."""
+"""The audit's model of a project: its services, data stores, volumes and load."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from blackstart.nodes import CLIENT
 from chaos.audit.data.headcount import Headcount
+from chaos.audit.rehearsals.request import NONE, Rehearsals
 from loadgen.clients.base import Persistence
+from loadgen.journey.file import parse
 
 Link = tuple[str, str]
 """A service, and one that it calls."""
@@ -28,7 +32,10 @@ def role_of(service: str) -> str:
 
 @dataclass(frozen=True)
 class Store:
-    """A data store. ``data`` is its own file system, and ``settings`` are those with which its client can write."""
+    """A data store in an audited project, such as a database, a cache or a queue.
+
+    ``data`` is its own file system, and ``settings`` are those with which its client can write.
+    """
 
     kind: str
     cache: bool
@@ -68,7 +75,10 @@ class Volume:
 
 @dataclass(frozen=True)
 class Service:
-    """A service that keeps running. Without a health check of its own, it is healthy if ``port`` takes connections."""
+    """A service of an audited Compose project that keeps running, unlike a job.
+
+    Without a health check of its own, it is healthy if ``port`` takes connections.
+    """
 
     replicas: int = 1
     has_health_check: bool = False
@@ -81,6 +91,8 @@ class Service:
     log_files: tuple[str, ...] = ()
     usual_lines: frozenset[str] = frozenset()
     """The shapes of the alarming lines that it prints even without a fault."""
+    software: str = ""
+    """The proxy or framework that it runs, if that is recognised."""
 
     def disks(self) -> list[Volume]:
         """All its volumes whose power can be cut, the most important first."""
@@ -91,7 +103,10 @@ class Service:
 
 @dataclass(frozen=True)
 class Traffic:
-    """The HTTP load. ``ports`` has the service and the port behind each port of localhost that it may use."""
+    """The HTTP load that an audit sends to its private copy.
+
+    ``ports`` has the service and the port behind each port of localhost that it may use.
+    """
 
     ports: Mapping[int, tuple[str, int]] = field(default_factory=dict)
     urls: tuple[str, ...] = ()
@@ -102,6 +117,8 @@ class Traffic:
     """Their texts by file name."""
     generated: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The journeys that are left out if they do not prove themselves, each with the paths that only it can request."""
+    signed_in: tuple[str, ...] = ()
+    """The paths on ``host`` that are requested in the session of the first journey."""
     aliases: tuple[str, ...] = ()
     """Host names that stand for localhost."""
     follows_links: bool = False
@@ -113,6 +130,12 @@ class Traffic:
 
     def __bool__(self) -> bool:
         return bool(self.urls or self.locustfile or self.journeys)
+
+    def creating_journeys(self) -> dict[str, str]:
+        """Those without updates, whose next write would hide what a restore or an upgrade has lost."""
+        return {
+            name: text for name, text in self.journeys.items() if not parse(text, name, os.environ).journey.is_update
+        }
 
     def destinations(self) -> dict[int, str]:
         """``ports`` as a target file has them."""
@@ -140,10 +163,23 @@ class Monitoring:
     servers: Mapping[str, Mapping[str, str]]
     notice_s: float
     """How long a fault must last for any rule to see it: two scrapes, for a rate, and an evaluation."""
+    pages: str = ""
+
+
+class SurgePlan(NamedTuple):
+    """The load of a surge rehearsal: requests a second before and after the surge, and during its ``seconds``."""
+
+    held: float
+    peak: float
+    seconds: float
+    slow_s: float
+    """A longer median latency means overload."""
 
 
 @dataclass
 class Layout:
+    """The audit's model of one project: its services, the links between them, its load and its baseline figures."""
+
     services: dict[str, Service]
     traffic: Traffic
     links: dict[Link, float] = field(default_factory=dict)
@@ -180,6 +216,7 @@ class Layout:
     """The services that are restarted before the journeys' writes are read again, in the order of their start."""
     journeys_data: set[Place] = field(default_factory=set)
     """The volumes whose planted loss a journey has noticed. Only of these are the journeys a test."""
+    rehearsals: Rehearsals = NONE
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""

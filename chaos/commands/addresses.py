@@ -1,4 +1,4 @@
-"""The addresses on which commands listen."""
+"""Validates the IP address on which a command is to listen, and tells whether only this machine can reach it."""
 
 from __future__ import annotations
 

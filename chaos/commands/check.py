@@ -1,4 +1,4 @@
-"""``blackstart check``: a recorded history against a consistency model."""
+"""``blackstart check``: checks a recorded history of operations against a consistency model."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from blackstart.errors import InputError
 from blackstart.history import Model
 from chaos.commands.options import AsJson
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
-from loadgen.workloads import BUILT_IN, workload_named
 from reports.checkers.evidence import History
 from reports.checkers.workloads.recognition import built_in_models
+from reports.checkers.workloads.registry import BUILT_IN, workload_named
 from reports.checkers.workloads.runs import judge_run, operations_for
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories import runs

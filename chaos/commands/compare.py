@@ -1,4 +1,4 @@
-"""``blackstart compare``: two stored runs side by side, and what got worse."""
+"""``blackstart compare``: shows the figures of two stored runs side by side, and which of them got worse."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ app = typer.Typer(add_completion=False)
 
 
 class ComparedRuns(NamedTuple):
-    """The comparison of two runs."""
+    """Two stored runs, with their verdicts and their figures side by side."""
 
     a: RunDir
     b: RunDir

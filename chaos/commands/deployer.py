@@ -1,4 +1,4 @@
-"""What the platform's commands need of a system that Blackstart deploys itself, as it does its own database.
+"""The interface through which commands use a system that Blackstart deploys itself, as it does its own database.
 
 Commands turn to it when they are given no target file. Without it, everything else still works.
 """
@@ -18,7 +18,7 @@ from blackstart.plugins import shipped
 if TYPE_CHECKING:
     from blackstart._shared.documents.check import DocumentKind
     from canaries.monitor.canary_run import MonitorTarget
-    from chaos.systems.environment import AdHocTarget, Environment, Undone
+    from chaos.engine.environment import AdHocTarget, Environment, Undone
 
 REINSTALL = "Install Blackstart again."
 GIVE_TARGETS = "For a system of your own, add --targets FILE."
@@ -49,7 +49,10 @@ class ListedFault(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """The result of one check. ``needed`` is False for optional prerequisites; ``fix`` is a command."""
+    """The result of one of ``blackstart doctor``'s checks of a prerequisite on this machine.
+
+    ``needed`` is False for optional prerequisites; ``fix`` is a command.
+    """
 
     what: str
     good: bool
@@ -60,6 +63,8 @@ class Diagnosis:
 
 
 class SeededBug(NamedTuple):
+    """A deliberate defect that a check must detect: its name, what it breaks, and where nodes load it from."""
+
     name: str
     breaks: str
     path: Path
@@ -96,7 +101,9 @@ class Exploration(NamedTuple):
 
 
 class Deployer(ABC):
-    """A shipped entry of the group ``blackstart.systems`` that brings its own nodes, which form a *cluster*.
+    """Base class of plug-ins that deploy a system on nodes of their own, which form a *cluster*.
+
+    It is a shipped entry of the group ``blackstart.systems``.
 
     Where a cluster's id is optional, the default is the one that the user has started.
     """

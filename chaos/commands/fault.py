@@ -15,6 +15,7 @@ from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, ListedFault, deploy
 from chaos.commands.operating.environment import TargetsOption, refuse_contradictions
 from chaos.commands.options import AsJson, ClusterOption, ForceOption
 from chaos.commands.terminal import results
+from chaos.engine.environment import AdHocTarget
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
 from chaos.machines.registry import machine_types
@@ -22,7 +23,6 @@ from chaos.nemesis.availability import listed, missing
 from chaos.nemesis.lockout import refuse_if_locked
 from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
-from chaos.systems.environment import AdHocTarget
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
 OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
@@ -52,7 +52,7 @@ def target_of(cluster: str | None, targets: Path | None, *, force: bool) -> AdHo
     refuse_contradictions(cluster, targets)
     if targets is None:
         return deployer(GIVE_TARGETS).ad_hoc_target(cluster, force=force)
-    from chaos.systems.external.ad_hoc import TargetFileFaults
+    from chaos.systems.ad_hoc import TargetFileFaults
 
     return TargetFileFaults(targets, force=force)
 

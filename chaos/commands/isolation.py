@@ -1,4 +1,4 @@
-"""``blackstart isolation``: which anomalies a SQL database shows at each of its isolation levels."""
+"""``blackstart isolation``: tests which anomalies a SQL database shows at each of its isolation levels."""
 
 from __future__ import annotations
 

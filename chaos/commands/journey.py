@@ -1,14 +1,19 @@
-"""``blackstart journey``: make a journey from a recording or an OpenAPI file, or try one."""
+"""``blackstart journey``: makes a journey from a recording or an OpenAPI file, or tries one on an application.
+
+A journey is a file that says how to write a unique value to an application, and how to read it back.
+"""
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+import secrets
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Annotated
+from urllib.parse import urlsplit
 
 import typer
 from rich.text import Text
@@ -19,34 +24,38 @@ from blackstart.client import Node
 from blackstart.errors import Deviation, InputError
 from blackstart.nodes import select
 from chaos.commands.new_files import write_new
-from chaos.commands.terminal import results
-from chaos.journeys import from_recording, from_specification, recording
-from chaos.journeys.draft import Draft, file_name
-from chaos.journeys.specification import Specification
+from chaos.commands.terminal import at_terminal, results
 from chaos.playbook.questions import ADDRESS, as_url
-from loadgen.custom.recorder import Orders
 from loadgen.journey import file as journey_file
 from loadgen.journey.answers import Answer
 from loadgen.journey.file import JourneyFile, Request
-from loadgen.journey.proof import Execute, Unproven
+from loadgen.journey.generators import browser, from_recording, from_specification, recording
+from loadgen.journey.generators.draft import Draft, file_name
+from loadgen.journey.generators.mending import mends
+from loadgen.journey.generators.specification import Specification
+from loadgen.journey.proof import PROOF_TIMEOUT_S, Execute, Unproven
+from loadgen.journey.session import ONE_SESSION
 from loadgen.journey.templates import without_secrets
 from loadgen.journey.trial import Trial
+from loadgen.recorder import Orders
 from reports.phrases import listed
 
-TIMEOUT_S = 10.0
 EXCERPT_CHARACTERS = 300
-TOKEN = re.compile(r"[\w+/=.-]{20,}")
+TOKEN = re.compile(r"[\w+/=.-]{20,}|(?<=Basic )[\w+/=]+|(?<=Bearer )[\w+/=.-]+")
 
 app = typer.Typer(add_completion=False)
 
 
 @app.command()
 def journey(
-    file: Annotated[Path, typer.Argument(help="A HAR file or an OpenAPI file; with --try, a journey.")],
+    file: Annotated[str, typer.Argument(help="A URL to record, a HAR file or an OpenAPI file; with --try, a journey.")],
     marker: Annotated[
         str | None, typer.Option(metavar="WORD", help="For a HAR file: the word that you saved while recording.")
     ] = None,
     out: Annotated[Path, typer.Option(help="The directory for new journeys. Nothing is overwritten.")] = Path(),
+    save_recording: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="For a URL: keep the HAR file, which has your password.")
+    ] = None,
     try_it: Annotated[bool, typer.Option("--try", help="Play the journey once, and show each step.")] = False,
     url: Annotated[
         str | None, typer.Option(help="With --try: the application to write to, such as http://localhost:8080.")
@@ -58,25 +67,38 @@ def journey(
 ) -> None:
     """Make a journey, which says how to write a value to your application and read it back; or try one.
 
-    For a HAR file, record in the browser how you sign in, save something with a marker word, and look at it.
+    With a URL, Chromium opens: sign in, save something with the marker that is shown, look at it, and close the window.
     """
     if try_it:
         if not (url or targets):
             raise InputError("--try writes to an application: name it with --url or --targets")
-        _try(file, url, targets)
-        return
-    if url or targets:
+        _try(Path(file), os.environ, url, targets)
+    elif url or targets:
         raise InputError("--url and --targets belong to --try")
-    drafts = _drafts(file, marker)
-    texts: dict[str, str] = {}
-    for draft in drafts:
-        texts[file_name(draft.name, texts)] = draft.text()
-    first, *_ = write_new(texts, out)
-    for note in drafts[0].notes[1:]:
-        print(f"note: {note}")
-    if variables := drafts[0].variables():
-        print(f"{first} takes {listed(variables)} from the environment.")
-    print(f"To try it: blackstart journey --try {first} --url http://localhost:PORT")
+    elif file.startswith(("http://", "https://")):
+        _record(file, marker or f"zebra{secrets.randbelow(9000) + 1000}", out, save_recording)
+    elif save_recording:
+        raise InputError("--save-recording belongs to a URL")
+    else:
+        _suggest(*_write(_drafts(Path(file), marker), out), "http://localhost:PORT")
+
+
+def _record(url: str, marker: str, out: Path, keep: Path | None) -> None:
+    from_recording.check_marker(marker)
+    if keep is not None and keep.exists():
+        raise InputError(f"{keep} exists", hint="Nothing is overwritten: choose another name.")
+    _print(f"In the window: sign in, save something that has the word {marker}, open it, and close the window.", "bold")
+    text = browser.record(url)
+    if keep is not None:
+        with open(keep, "x", encoding="utf-8", opener=partial(os.open, mode=0o600)) as file:
+            file.write(text)
+    name = f"{urlsplit(url).hostname}.har"
+    draft = from_recording.journey_of(recording.read_recording(text, name), marker, name)
+    path, _ = _write([draft], out)
+    if at_terminal() and _agrees(f"Try it now? That writes twice to {draft.origin}."):
+        _try(path, {**os.environ, **draft.recorded}, draft.origin, None)
+    else:
+        _suggest(path, draft, draft.origin)
 
 
 def _drafts(file: Path, marker: str | None) -> Sequence[Draft]:
@@ -88,31 +110,111 @@ def _drafts(file: Path, marker: str | None) -> Sequence[Draft]:
     if re.search(r"^write\s*:", text, re.MULTILINE | re.IGNORECASE):
         raise InputError(f"{file} is a journey already", hint="To play it, add --try and --url.")
     specification = Specification(file)
-    drafts, left_out = from_specification.journeys_of(specification, specification.base_path())
-    for operation, why in left_out.items():
+    drafts = from_specification.journeys_of(specification, specification.base_path())
+    for operation, why in drafts.left_out.items():
         print(f"left out: {operation}: {why}")
-    if not drafts:
+    _say_left_out(drafts.unpaired)
+    if not drafts.made:
         hint = "Record one with a browser, or start from 'blackstart schema journeys --example'."
         raise InputError(f"{file} has no POST or PUT whose result a GET reads", hint=hint)
-    return drafts
+    return drafts.made
 
 
-def _try(path: Path, url: str | None, targets: Path | None) -> None:
-    file = journey_file.load(path, os.environ)
+def _write(drafts: Sequence[Draft], out: Path) -> tuple[Path, Draft]:
+    """Write the journeys' files, and say what their user should know. Returns the first."""
+    texts: dict[str, str] = {}
+    for draft in drafts:
+        texts[file_name(draft.name, texts)] = draft.text()
+    paths = write_new(texts, out)
+    _say_left_out(drafts[0].left_out)
+    for note in drafts[0].notes[1:]:
+        print(f"note: {note}")
+    for path, draft in zip(paths, drafts, strict=True):
+        if draft.caution:
+            print(f"caution: {path}: {draft.caution}")
+    if variables := drafts[0].variables():
+        print(f"{paths[0]} takes {listed(variables)} from the environment.")
+    return paths[0], drafts[0]
+
+
+def _say_left_out(by_reason: Mapping[str, Sequence[str]]) -> None:
+    for reason, requests in by_reason.items():
+        print(f"left out ({reason}): {', '.join(dict.fromkeys(requests))}")
+
+
+def _suggest(path: Path, draft: Draft, url: str) -> None:
+    if not draft.caution:
+        print(f"To try it: blackstart journey --try {path} --url {url}")
+
+
+def _agrees(question: str) -> bool:
+    return typer.confirm(question, err=True)
+
+
+def _warn(file: JourneyFile) -> None:
+    """Before a journey changes more than its own data."""
+    warnings = [f"Caution: {file.journey.caution}."] if file.journey.caution else []
+    if file.journey.is_update or file.journey.may_overwrite():
+        warnings.append(f"{file.journey.write_label} seems to overwrite an existing item, whose value is then lost.")
+    for warning in warnings:
+        _print(warning, "bold yellow")
+    if warnings and at_terminal() and not _agrees("Go on?"):
+        raise InputError("nothing was sent")
+
+
+def _try(path: Path, environment: Mapping[str, str], url: str | None, targets: Path | None) -> None:
+    file = journey_file.load(path, environment)
     with _destination(file, path.name, url, targets) as (orders, execute):
         _print(f"This writes twice to {orders.host}{f', as {targets} describes it' if targets else ''}.", "bold")
+        if hosts := file.login_hosts():
+            _print(f"It signs in at {listed(hosts)}.", "bold")
+        _warn(file)
         if execute is None and any(step.command for step in file.journey.setup):
             _print("The commands of its setup are left out: they need --targets.", "yellow")
-        trial = Trial(path.name, file, lambda: orders, partial(_print, style="green"), partial(_show_step, file))
         try:
-            trial.prove(execute)
+            trial = _prove_or_mend(path, file, environment, partial(_prove, path.name, orders, execute))
         except Unproven as why:
             raise Deviation(f"the journey does not prove itself: {why}") from None
-        finally:
-            for failure in trial.setup_failures:
-                _print(f"setup: {failure}", "yellow")
-    untested = "" if file.journey.list_ else " Without a 'list', duplicates are untested."
+    if trial.has_one_session:
+        _print(f"Note: {ONE_SESSION}.", "yellow")
+    untested = "" if file.journey.list_ or file.journey.is_update else " Without a 'list', duplicates are untested."
     _print(f"The journey proves itself.{untested}", "bold green")
+
+
+def _prove(name: str, orders: Orders, execute: Execute | None, file: JourneyFile, answers: list[Answer]) -> Trial:
+    """Show each step, and add the responses to its writes to ``answers``. Raises :class:`Unproven`."""
+
+    def hear(request: Request, answer: Answer) -> None:
+        _show_step(file, request, answer)
+        if request is file.journey.parts_of_write().changing[-1]:
+            answers.append(answer)
+
+    trial = Trial(name, file, lambda: orders, partial(_print, style="green"), hear)
+    try:
+        trial.prove(execute)
+    finally:
+        for failure in trial.setup_failures:
+            _print(f"setup: {failure}", "yellow")
+    return trial
+
+
+def _prove_or_mend(
+    path: Path, file: JourneyFile, environment: Mapping[str, str], prove: Callable[[JourneyFile, list[Answer]], Trial]
+) -> Trial:
+    """A generated journey's file is changed if it proves itself with that change. Raises :class:`Unproven`."""
+    answers: list[Answer] = []
+    try:
+        return prove(file, answers)
+    except Unproven as why:
+        refusal = answers[-1].text if answers else ""
+        for mend in mends(read_text(path), file.journey, why, refusal):
+            _print(f"Trying again, so that {mend.what}.", "bold")
+            with suppress(Unproven):
+                trial = prove(journey_file.parse(mend.text, str(path), environment), [])
+                path.write_text(mend.text, encoding="utf-8")
+                _print(f"{path} is changed: {mend.what}.", "bold")
+                return trial
+        raise
 
 
 @contextmanager
@@ -128,11 +230,11 @@ def _destination(
     if targets is None:
         if ADDRESS in str(url):
             raise InputError(f"--url: {ADDRESS} needs --targets")
-        yield Orders(run="", nodes=[], host=str(url), timeout_s=TIMEOUT_S), None
+        yield Orders(run="", nodes=[], host=str(url), timeout_s=PROOF_TIMEOUT_S), None
         return
     from chaos.machines.registry import connect, release
-    from chaos.systems.external.journeys import check_services, execute_on
-    from chaos.systems.external.resolve import find, nodes_of
+    from chaos.systems.journeys import check_services, execute_on
+    from chaos.systems.resolve import find, nodes_of
 
     found = find(targets, Variables(os.environ, settable=False))
     load, nodes = found.targets.load, nodes_of(found.record)
@@ -145,7 +247,7 @@ def _destination(
     machine = connect(found.record)
     try:
         addressed = [Node(node.name, machine.address(node.name), node.az, node.role) for node in selected]
-        orders = Orders(run="", nodes=addressed, host=host, ports=ports, timeout_s=TIMEOUT_S)
+        orders = Orders(run="", nodes=addressed, host=host, ports=ports, timeout_s=PROOF_TIMEOUT_S)
         yield orders, partial(execute_on, machine)
     finally:
         release(machine)
@@ -164,7 +266,7 @@ def _show_step(file: JourneyFile, request: Request, answer: Answer) -> None:
     if answer.json is None:
         answer.html.strip_tags(["style", "script"])
         text = answer.html.text(separator=" ")
-    text = TOKEN.sub("...", without_secrets(text, file.variables))
+    text = TOKEN.sub("...", without_secrets(text, file.secrets()))
     _print(f"    {' '.join(text.split())[:EXCERPT_CHARACTERS]}", "dim")
 
 

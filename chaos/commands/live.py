@@ -27,18 +27,21 @@ from reports.phrases import action_state
 from reports.rundir.events import PHASES
 
 SILENT_S = 10.0
-"""Wall-clock seconds of silence after which plain output reports a simulation's progress."""
+"""Wall-clock seconds of silence after which the display says that a simulation or the verification goes on."""
 BARS = "▁▂▃▄▅▆▇█"
 WIDTH = 48
 ECHO = 4
 """Columns reserved for the terminal's echo of Ctrl-C, twice: a wrapped line would not be erased."""
 STYLE = {"confirmed": "green", "healed": "green", "mismatch": "red", "failed": "red", "ended": "green"}
 
+INCIDENT = {"harm": "the load is being hurt", "mitigated": "the incident is mitigated", "expired": "the time is up"}
+
 
 class ScreenState:
-    """Display state built from events."""
+    """What the terminal shows of a running game day, kept up to date from the run's events."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_hidden: bool = False) -> None:
+        self._is_hidden = is_hidden
         self.t = 0.0
         self.phase = ""
         self.done: list[str] = []
@@ -69,7 +72,7 @@ class ScreenState:
                 self.done.append(name)
                 return None
             self.phase = name
-            return f"phase: {name}"
+            return "the drill has begun" if self._is_hidden and name == "steady-before" else f"phase: {name}"
         if kind == "fault":
             name, state = str(event["name"]), action_state(str(event.get("fault_kind")), str(event["state"]))
             self.faults[name] = (state, list(event.get("targets", [])), str(event.get("detail", "")))
@@ -92,6 +95,10 @@ class ScreenState:
             fired = event["state"] == "fired"
             self.alarms = [name for name in self.alarms if name != event["name"]] + ([str(event["name"])] * fired)
             return f"alarm {event['name']} {event['state']}"
+        if kind == "restart":
+            return f"{event['node']} was {'replaced' if event['replaced'] else 'restarted'}"
+        if kind == "incident":
+            return INCIDENT[event["state"]]
         if kind == "alert":
             muted = event["alertmanager"] not in ("", "active")
             labels = ", ".join(f"{label}={value}" for label, value in event["labels"].items())
@@ -105,20 +112,19 @@ class Display:
     def __init__(self, prepared: Prepared, console: Console) -> None:
         self.prepared = prepared
         self.console = console
-        self.state = ScreenState()
+        self.state = ScreenState(is_hidden=prepared.playbook.is_hidden)
         self.simulated: Callable[[], float] | None = None
         """The clock of a simulation: one with much to repair can take minutes without an event."""
         self._lock = threading.Lock()
         self._live: Live | None = None
-        self._said_at = time.monotonic()
+        self._said_at = self._heard_at = time.monotonic()
         self._over = threading.Event()
 
     def __enter__(self) -> Display:
         if redraws(self.console):
             self._live = Live(get_renderable=self.picture, console=self.console, refresh_per_second=4, transient=True)
             self._live.start()
-        else:
-            threading.Thread(target=self._break_silence, daemon=True).start()
+        threading.Thread(target=self._break_silence, daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -131,17 +137,24 @@ class Display:
         """Apply an event of the run to the screen state, and print it if there is no live display."""
         with self._lock:
             line = self.state.take(event)
-        if line is not None and self._live is None and not quiet(event):
+            self._heard_at = time.monotonic()
+        if line is not None and not quiet(event):
             self._say(event["t"], line)
 
     def _say(self, t: float, line: str) -> None:
         self._said_at = time.monotonic()
-        self.console.print(f"{t:7.1f}s  {line}", markup=False, highlight=False, soft_wrap=True)
+        if self._live is None:
+            self.console.print(f"{t:7.1f}s  {line}", markup=False, highlight=False, soft_wrap=True)
 
     def _break_silence(self) -> None:
         while not self._over.wait(SILENT_S / 10):
-            if self.simulated is not None and time.monotonic() - self._said_at > SILENT_S:
+            if time.monotonic() - self._said_at <= SILENT_S:
+                continue
+            if self.simulated is not None:
                 self._say(self.simulated(), f"still simulating: {self.state.phase}")
+            elif self.state.phase == "verify":  # a hidden drill shows none of its notes
+                now_s = self.state.t + time.monotonic() - self._heard_at
+                self.take({"t": now_s, "event": "note", "text": "still verifying the data"})
 
     def progress(self, what: str, done: int, total: int) -> None:
         with self._lock:
@@ -160,6 +173,8 @@ class Display:
             parts.append(Text("\n".join(state.last), style="dim", overflow="fold"))
         now = state.t if self.simulated is None else self.simulated()
         title = f"[bold]{escape(self.prepared.plan.title)}[/bold]  seed {self.prepared.seed}  {now:.0f}s"
+        if self.prepared.playbook.is_hidden:
+            title, parts = f"[bold]Drill[/bold]  {now:.0f}s", parts[1:]
         width = self.console.width - ECHO
         return Panel(Group(*parts), title=title, title_align="left", border_style="cyan", width=width)
 

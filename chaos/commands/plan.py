@@ -1,4 +1,4 @@
-"""``blackstart plan``: what a playbook would do, touching nothing."""
+"""``blackstart plan``: prints a playbook's faults with their targets and times, without touching anything."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ def redraws(out: Console) -> bool:
 
 
 class Working:
-    """A progress line. ``status`` is None if the output cannot be redrawn."""
+    """Shows on the terminal which step a command is at. ``status`` is None if the output cannot be redrawn."""
 
     def __init__(self, out: Console, status: Status | None) -> None:
         self._out = out

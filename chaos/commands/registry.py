@@ -1,4 +1,7 @@
-"""The commands by name. Listing them imports none, because some of what they need is slow to import."""
+"""Maps each ``blackstart`` command's name to its module and its summary in ``--help``.
+
+Listing the commands imports none, because some of what they need is slow to import.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +12,12 @@ from typing import NamedTuple
 from blackstart._shared.by_name import ByName
 from blackstart.plugins import shipped
 
-YOUR_SYSTEM = "Your system"
+YOUR_SYSTEM = "Finding weaknesses in your system"
 GAME_DAYS = "Game days"
-MONITORING = "Monitoring"
+MONITORING = "Canaries, alarms and dashboards"
 APPLICATIONS = "Applications on DynamoDB"
 DATABASE = "Blackstart's database"
-SECTIONS = (YOUR_SYSTEM, GAME_DAYS, MONITORING, APPLICATIONS, DATABASE)
+SECTIONS = (GAME_DAYS, MONITORING, YOUR_SYSTEM, APPLICATIONS, DATABASE)
 
 
 class Command(NamedTuple):
@@ -36,7 +39,7 @@ BUILT_IN = {
     "audit": Command(
         YOUR_SYSTEM, "chaos.commands.compose.audit", "Find what breaks in a private copy of a Compose project."
     ),
-    "explore": Command(YOUR_SYSTEM, "chaos.commands.explore", "Play random faults until it breaks, and shrink them."),
+    "explore": Command(YOUR_SYSTEM, "chaos.commands.explore", "Search for the smallest playbook that breaks a system."),
     "init": Command(YOUR_SYSTEM, "chaos.commands.compose.init", "Write target files and playbooks for your system."),
     "journey": Command(
         YOUR_SYSTEM, "chaos.commands.journey", "Make or try a journey, which finds an application's lost writes."
@@ -56,6 +59,7 @@ BUILT_IN = {
     "suite": Command(GAME_DAYS, "chaos.commands.operating.suite", "Run several playbooks, once or on a schedule."),
     "pause": Command(GAME_DAYS, "chaos.commands.operating.pause", "Pause a running game day before its next action."),
     "resume": Command(GAME_DAYS, "chaos.commands.operating.pause", "Resume a paused game day.", attribute="resume_app"),
+    "note": Command(GAME_DAYS, "chaos.commands.drills.note", "Add a note or a mark to the timeline of a drill."),
     "stop": Command(GAME_DAYS, "chaos.commands.stop", "Revert all your active faults and block new ones."),
     "report": Command(GAME_DAYS, "chaos.commands.report", "Render the report of a stored run again."),
     "recheck": Command(
@@ -65,7 +69,7 @@ BUILT_IN = {
     "trend": Command(GAME_DAYS, "chaos.commands.trend", "Chart a playbook's recovery and availability across runs."),
     "doctor": Command(GAME_DAYS, "chaos.commands.doctor", "Check what works on this machine and what is missing."),
     "canaries": Command(
-        MONITORING, "chaos.commands.watching.canaries", "Probe DynamoDB endpoints or a cluster, and raise alarms."
+        MONITORING, "chaos.commands.watching.canaries", "Watch URLs, applications and data stores, and raise alarms."
     ),
     "alarms": Command(MONITORING, "chaos.commands.watching.alarms", "Test alarm rules, or export them to Prometheus."),
     "dashboard": Command(

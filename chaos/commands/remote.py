@@ -1,4 +1,4 @@
-"""The flags that name a place in a Kubernetes cluster."""
+"""Declares the command-line options for Kubernetes: the context, the namespace, the image and the storage class."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart run --repeat``: one playbook several times, with shifted timing."""
+"""``blackstart run --repeat``: plays one playbook several times, with the timing of its faults shifted."""
 
 from __future__ import annotations
 

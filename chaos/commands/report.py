@@ -1,8 +1,12 @@
-"""``blackstart report`` and ``blackstart recheck``: stored runs, read again."""
+"""``blackstart report`` renders a stored run's report again; ``blackstart recheck`` judges its evidence again.
+
+``report`` leaves the verdict as it is. ``recheck`` gives a new one, offline, with the current checkers.
+"""
 
 from __future__ import annotations
 
 import time
+from pathlib import Path
 from typing import Annotated
 
 import msgspec
@@ -16,7 +20,7 @@ from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.progress import working
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console, results
-from chaos.commands.which_run import HELP, game_day
+from chaos.commands.which_run import HELP, directory_of, game_day
 from reports.conclude import publish, stored_verdict, unrepeatable
 from reports.figures import NOT_RECORDED
 from reports.judge import gather, judge
@@ -26,6 +30,8 @@ from reports.rundir import Verdict
 app = typer.Typer(add_completion=False)
 recheck_app = typer.Typer(add_completion=False)
 
+AUDIT, SEARCH = "audit.json", "search.json"
+"""The results of audits and searches, whose modules are imported only if one is asked for."""
 ABOUT = ("playbook", "runtime", "seed", "commit", "plant")
 """The fields that `report compare --json` checks for differences."""
 
@@ -34,15 +40,23 @@ ABOUT = ("playbook", "runtime", "seed", "commit", "plant")
 def report(
     arguments: Annotated[
         list[str],
-        typer.Argument(metavar="RUN | compare A B", help=f"{HELP} Or 'compare' and two of them."),
+        typer.Argument(
+            metavar="RUN | compare A B",
+            help=f"{HELP} Or the directory of an audit or a search. Or 'compare' and two runs.",
+        ),
     ],
     as_json: Annotated[bool, typer.Option("--json", help="Print the verdict, or the comparison, on stdout.")] = False,
     as_markdown: Annotated[bool, typer.Option("--markdown", help="Only print a summary in Markdown.")] = False,
 ) -> None:
-    """Render the report of a stored run again, or compare two runs. The verdict does not change."""
-    if as_markdown:
-        if as_json or len(arguments) > 1:
-            raise InputError("--markdown takes one run, and no --json", hint="blackstart report latest --markdown")
+    """Render the report of a stored run, audit or search again, or compare two runs. The verdict does not change."""
+    if as_markdown and (as_json or len(arguments) > 1):
+        raise InputError("--markdown takes one run, and no --json", hint="blackstart report latest --markdown")
+    directory = directory_of(arguments[0])
+    if len(arguments) == 1 and (directory / AUDIT).exists():
+        _draw_audit(directory, as_json, as_markdown)
+    elif len(arguments) == 1 and (directory / SEARCH).exists():
+        _draw_search(directory, as_json, as_markdown)
+    elif as_markdown:
         print(markdown(stored_verdict(game_day(arguments[0]))))
     elif arguments[0] == "compare":
         if len(arguments) != 3:
@@ -115,6 +129,32 @@ def _draw(path: str, as_json: bool) -> None:
     results(beside_json=as_json).print(f"{run.report}", soft_wrap=True)
     if as_json:
         print(msgspec.json.encode(verdict).decode())
+
+
+def _draw_audit(directory: Path, as_json: bool, as_markdown: bool) -> None:
+    from reports.audit import render
+
+    audit = render.read_audit(directory)
+    if as_markdown:
+        print(render.summary(audit))
+        return
+    render.publish_page(audit, directory)
+    _show_files(directory / render.PAGE, directory / AUDIT, as_json)
+
+
+def _draw_search(directory: Path, as_json: bool, as_markdown: bool) -> None:
+    from chaos.search import page, record
+
+    if as_markdown:
+        raise InputError("a search has no summary in Markdown", hint="Name one of the runs in its directory.")
+    page.publish(record.read_record(directory), directory)
+    _show_files(directory / page.PAGE, directory / SEARCH, as_json)
+
+
+def _show_files(page: Path, result: Path, as_json: bool) -> None:
+    results(beside_json=as_json).print(escape(str(page.resolve())), soft_wrap=True)
+    if as_json:
+        print(result.read_text(encoding="utf-8").rstrip())
 
 
 def _compare(before: str, after: str, as_json: bool) -> None:

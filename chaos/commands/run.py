@@ -1,12 +1,13 @@
-"""``blackstart run``: play a game day."""
+"""``blackstart run``: plays a game day, which injects a playbook's faults under load, and writes its report."""
 
 from __future__ import annotations
 
 import json
-from contextlib import ExitStack, nullcontext
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 import typer
@@ -16,30 +17,41 @@ from rich.markup import escape
 from blackstart.errors import ExitCode, InputError
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
-from chaos.commands.compose.private_copy import PrivateCopy
+from chaos.commands.compose.private_copy import PrivateCopy, may_be_drill
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
 from chaos.commands.live import Display
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
-from chaos.commands.options import ForceOption
+from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
-from chaos.commands.show import show_plan, show_verdict
-from chaos.commands.terminal import console, results
+from chaos.commands.show import show_hidden_plan, show_plan, show_verdict
+from chaos.commands.terminal import at_terminal, console, results
 from chaos.commands.watching.receivers import Receivers
+from chaos.engine.environment import Environment
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.search.player import Player
-from chaos.systems.environment import Environment
-from reports.phrases import counted
+from reports.drill.secrecy import public_event
+from reports.phrases import counted, sentence
 from reports.rundir import Verdict
+
+if TYPE_CHECKING:
+    from chaos.commands.drills.pages import HostedDrill
+
+NO_PAGES = "--port and --public-url are for the pages of a drill"
+USE_DASHBOARD = "For other game days, start 'blackstart dashboard'."
 
 app = typer.Typer(add_completion=False)
 
 PlaybookArgument = Annotated[
     str,
     typer.Argument(help="A playbook file, the name of one that comes with Blackstart, or what explore has saved."),
+]
+DryOption = Annotated[bool, typer.Option("--dry", help="Print the plan and stop; only a private copy is started.")]
+PortOption = Annotated[
+    int, typer.Option(min=0, max=65535, help="Port of loopback for a drill's pages; by default, a free one.")
 ]
 NotifyOption = Annotated[
     str | None, typer.Option(metavar="FILE", help="Notification receivers; see 'blackstart schema notify'.")
@@ -66,15 +78,15 @@ def run(
     accept: AcceptOption = None,
     out: Annotated[Path, typer.Option(help="Where the run's directory goes.")] = Path("runs"),
     as_json: JsonOption = False,
-    dry: Annotated[
-        bool, typer.Option("--dry", help="Print the plan and stop; only a private copy is started.")
-    ] = False,
+    dry: DryOption = False,
     plant: Annotated[str | None, typer.Option(help="Run with a seeded bug; blackstart plants lists them.")] = None,
     no_human: Annotated[bool, typer.Option("--no-human", help="Never prompt for input.")] = False,
     keep: Annotated[bool, typer.Option("--keep", help="Leave the cluster up at the end.")] = False,
     notify: NotifyOption = None,
     silence: SilenceOption = False,
     repeats: RepeatOption = None,
+    port: PortOption = 0,
+    public_url: PublicUrlOption = "",
     compose: ComposeOption = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
@@ -98,34 +110,70 @@ def run(
     if scenario is not None:
         raise typer.Exit(scenario(Replay(runtime, seed, plant, out, dry, as_json)))
     planted = deployer(REINSTALL).seeded_bug(plant) if plant is not None else None
-    options = RunOptions(out=out, keep=keep, accepted=accept or ())
-    if planted is not None:
-        options = replace(options, plant=planted.name, plant_path=planted.path)
+    options = _with_seeded_bug(RunOptions(out=out, keep=keep, accepted=accept or ()), planted)
     if not dry and out.exists() and not out.is_dir():
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     with ExitStack() as stack:
         if private_copy is not None:
-            environment = stack.enter_context(private_copy.started_for(playbook, values or ()))
+            if (port or public_url) and not (dry or repeats):
+                _check_pages(playbook, values or (), port)
+            environment = stack.enter_context(private_copy.started_for(playbook, values or (), out))
         prepared = environment.prepare(playbook, seed, values or ())
         people = results() if dry else console()
         audience = audience_of(notify, prepared, people, silence=silence)
-        _announce(prepared, planted, people, as_json=dry and as_json)
+        _announce(prepared, planted, people, dry=dry, as_json=as_json)
         if dry:
             return
         environment.confirm(force=force)
         if repeats:
-            if not no_human and any(action.kind == "human" for action in prepared.plan.actions):
-                raise InputError("--repeat cannot ask a person", hint="Use --no-human to go on without the answer.")
+            _refuse_questions(prepared, no_human=no_human)
             player = Player(environment, options, values or ())
             raise typer.Exit(repeat(player, playbook, prepared.seed, repeats, as_json=as_json))
-        finish(*play(environment, prepared, options, people, audience, no_human=no_human), as_json=as_json)
+        drill = None
+        if prepared.playbook.is_drill and runtime != "simulated":
+            drill = stack.enter_context(_hosted(environment, prepared, port, public_url, people, no_human=no_human))
+        elif port or public_url:
+            raise InputError(NO_PAGES, hint=USE_DASHBOARD)
+        game, verdict = play(environment, prepared, options, people, audience, no_human=no_human, drill=drill)
+        finish(game, verdict, as_json=as_json)
 
 
-def _announce(prepared: Prepared, planted: SeededBug | None, people: Console, *, as_json: bool) -> None:
-    if as_json:
+def _check_pages(playbook: str, values: Sequence[str], port: int) -> None:
+    """Raise :class:`InputError` for pages that could not be served, before a private copy takes its time to start."""
+    from chaos.commands.watching.dashboard import bound
+
+    if not may_be_drill(playbook, values):
+        raise InputError(NO_PAGES, hint=USE_DASHBOARD)
+    bound(port).close()
+
+
+def _hosted(
+    environment: Environment, prepared: Prepared, port: int, public_url: str, people: Console, *, no_human: bool
+) -> AbstractContextManager[HostedDrill]:
+    from chaos.commands.drills.pages import hosted
+
+    return hosted(environment, prepared, port, public_url, people, waits=at_terminal() and not no_human)
+
+
+def _with_seeded_bug(options: RunOptions, planted: SeededBug | None) -> RunOptions:
+    if planted is None:
+        return options
+    return replace(options, plant=planted.name, plant_path=planted.path)
+
+
+def _refuse_questions(prepared: Prepared, *, no_human: bool) -> None:
+    if not no_human and any(action.kind == "human" for action in prepared.plan.actions):
+        raise InputError("--repeat cannot ask a person", hint="Use --no-human to go on without the answer.")
+
+
+def _announce(prepared: Prepared, planted: SeededBug | None, people: Console, *, dry: bool, as_json: bool) -> None:
+    if dry and as_json:
         print(json.dumps(prepared.plan.to_json(), indent=2))
         return
-    show_plan(prepared, people)
+    if prepared.playbook.is_hidden and not dry:
+        show_hidden_plan(prepared, people)
+    else:
+        show_plan(prepared, people)
     if planted is not None:
         people.print(f"  [yellow]seeded bug[/yellow] {planted.name}: {planted.breaks}")
 
@@ -147,17 +195,23 @@ def play(
     audience: Receivers | None,
     *,
     no_human: bool,
+    drill: HostedDrill | None = None,
 ) -> tuple[GameDay, Verdict]:
     """Run the game day with live display and notifications."""
 
     def tell(event: dict[str, Any]) -> None:
+        if drill is not None and (event["event"], event.get("state")) == ("run", "begin"):
+            drill.show(game.run.path)
+        visible = public_event(event) if prepared.playbook.is_hidden else event
+        if visible is None:
+            return
         try:
             if audience is not None:
-                audience.hear(event)
+                audience.hear(visible)
         finally:
-            display.take(event)
+            display.take(visible)
 
-    stop = StopRequest()
+    stop = StopRequest() if drill is None else drill.stop
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:
         if not no_human:
             options = replace(options, ask=display.ask)
@@ -172,10 +226,13 @@ def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
     """Print the verdict and exit with its code."""
     people = results(beside_json=as_json)
     met = sum(fault.effect == "confirmed" for fault in verdict.faults)
-    if verdict.verdict == "passed" and met and isinstance(game.prepared.subject, ExternalTarget):
+    may_be_luck = isinstance(game.prepared.subject, ExternalTarget) and not game.playbook.is_drill
+    if verdict.verdict == "passed" and met and may_be_luck:
         luck = f"It met {counted(met, 'fault')} in one play, which can pass by luck: try run --repeat 10, or explore."
         verdict = msgspec.structs.replace(verdict, why=[*verdict.why, luck])
-    show_verdict(verdict, game.run.report, people)
+    show_verdict(_with_lesson(verdict, game.playbook.verify.lesson), game.run.report, people)
+    if verdict.incident is not None:
+        people.print(f"post-mortem draft: {escape(str(game.run.postmortem))}", soft_wrap=True)
     if as_json:
         print(game.run.verdict.read_text().rstrip())
     if game.failure is not None:
@@ -183,3 +240,10 @@ def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
         if verdict.verdict != "failed":
             raise typer.Exit(ExitCode.PLATFORM)
     raise typer.Exit(verdict.exit_code)
+
+
+def _with_lesson(verdict: Verdict, lesson: str | None) -> Verdict:
+    """A pass says what its lesson's check has seen, as a failure does anyway."""
+    name = (lesson or "").replace("-", "_")
+    shown = [sentence(check.why) for check in verdict.checks if check.name == name and verdict.verdict == "passed"]
+    return msgspec.structs.replace(verdict, why=[*verdict.why[:1], *shown, *verdict.why[1:]])

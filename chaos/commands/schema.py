@@ -1,4 +1,4 @@
-"""``blackstart schema``: the formats of user-written files."""
+"""``blackstart schema``: prints the JSON Schema, the fields or an example of playbooks and other user-written files."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from chaos.commands.terminal import console
 from chaos.playbook import find, json_schema
 from chaos.playbook.load import KIND
 from chaos.playbook.reference import table_of, tables, tables_by_block
-from chaos.systems.external import file as target_file
+from chaos.systems import file as target_file
 from loadgen.journey import file as journey_file
 
 app = typer.Typer(add_completion=False)

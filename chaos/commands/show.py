@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from rich.console import Console
@@ -15,14 +15,15 @@ from chaos.actions import Planned
 from chaos.commands.terminal import results
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook import Playbook
-from chaos.playbook.actions import held_until, moment_of
+from chaos.playbook.actions import held_until, lasts_until_new_leader, moment_of
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
-from reports.phrases import counted
+from reports.phrases import counted, shortened
 from reports.rundir import Verdict
 from reports.rundir.records import Promises
 
 NARROW = 100
+NODES_NAMED_MAX = 12
 
 COLOURS = {
     "passed": "green",
@@ -76,11 +77,8 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         ),
         ("lease", f"{format_duration(playbook.safety.lease)}: faults expire within this time if the controller dies"),
         *(("probe", f"{it.asks()} ({it.name})") for it in playbook.steady_state_hypothesis.probes if it.outside),
-        *(
-            ("held", f"{it.name} ends once {until} fires")
-            for it in plan.actions
-            if (until := held_until(playbook.method[it.number]))
-        ),
+        *(("held", f"{it.name} ends once {end}") for it in plan.actions if (end := _end_of(it, playbook))),
+        *([("drill", drill_text(playbook))] if playbook.is_drill else []),
         *(
             ("waits", f"{it.name} begins when {moment.in_words()}, within {format_duration(moment.within)}")
             for it in plan.actions
@@ -106,6 +104,40 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
         out.print(f"[yellow]invalid:[/yellow] {escape(problem)}")
 
 
+def _end_of(action: Planned, playbook: Playbook) -> str:
+    """What ends a fault before its time; empty if nothing does."""
+    written = playbook.method[action.number]
+    if lasts_until_new_leader(written):
+        return "another node leads"
+    return f"{alarm} fires" if (alarm := held_until(written)) else ""
+
+
+def show_hidden_plan(prepared: Prepared, out: Console) -> None:
+    """Print which system a hidden drill will change, and nothing of how."""
+    nodes = [node.name for node in prepared.plan.nodes if node.role != "client"]
+    facts = {
+        "system": f"{prepared.subject.name}: {shortened(nodes, NODES_NAMED_MAX)}",
+        "load": load_text(prepared),
+        "fault": "one is injected at a hidden time; 'blackstart plan' shows what the playbook can do",
+        "time": time_text(prepared),
+    }
+    out.print("[bold]A drill with a hidden fault[/bold]")
+    for name, text in facts.items():
+        out.print(f"  [cyan]{name:>9}[/cyan]  {escape(text)}")
+    for problem in prepared.unworkable:
+        out.print(f"[yellow]invalid:[/yellow] {escape(problem)}")
+
+
+def time_text(prepared: Prepared) -> str:
+    """The limits of a hidden drill. That of the drawn fault alone could tell which one it is."""
+    shortest, longest = min(prepared.limits_s), max(prepared.limits_s)
+    limit = format_duration(longest)
+    if shortest < longest:
+        limit = f"{format_duration(shortest)} to {limit}"
+    in_all = format_duration(prepared.playbook.safety.max_duration)
+    return f"at most {in_all} in all; the players have {limit} from the injection"
+
+
 def load_text(prepared: Prepared) -> str:
     load, subject = prepared.playbook.load, prepared.subject
     floor = f" (invalid below {load.floor:g})" if load.floor else ""
@@ -115,12 +147,18 @@ def load_text(prepared: Prepared) -> str:
         return f"{offered} of {load.item_bytes} bytes"
     if subject.journeys:
         beside = f" and {counted(subject.urls, 'URL')}" if subject.urls else ""
-        return f"{', '.join(subject.journeys)}{beside}, {load.rate:g} a second{floor}; it WRITES to {subject.host}"
+        host = f"{subject.host} on the private copy" if prepared.on_copy else subject.host
+        return f"{', '.join(subject.journeys)}{beside}, {load.rate:g} a second{floor}; it WRITES to {host}"
     if subject.urls:
         return f"{counted(subject.urls, 'URL')}, {load.rate:g} requests/s{floor}"
     if subject.locustfile:
         return f"{subject.locustfile} with {load.users} users"
     return f"{subject.client}: {offered}" if subject.client else "none"
+
+
+def drill_text(playbook: Playbook) -> str:
+    text = f"the fault ends once the load has been well again for {format_duration(playbook.drill_settings.well_for)}"
+    return f"{text}; a run hides this plan" if playbook.is_hidden else text
 
 
 def promise_text(promises: Promises) -> str:
@@ -151,14 +189,20 @@ def canary_text(spec: CanarySpec, subject: object) -> str:
     )
 
 
+def options_text(options: Mapping[str, object], join: Callable[[list[str]], str]) -> str:
+    """The options that are set. ``join`` writes a list."""
+
+    def text(value: object) -> str:
+        if isinstance(value, list):
+            return join([text(item) for item in value])
+        return f"({options_text(value, join)})" if isinstance(value, dict) else str(value)
+
+    return ", ".join(f"{key}={text(value)}" for key, value in options.items() if value not in (None, 0.0, []))
+
+
 def action_cells(action: Planned, playbook: Playbook) -> tuple[str, str, str, str, str]:
     """One row of the plan's table."""
-    join = shlex.join if action.kind == "command" else ", ".join
-    options = ", ".join(
-        f"{key}={join(value) if isinstance(value, list) else value}"
-        for key, value in action.options.items()
-        if value not in (None, 0.0, [])
-    )
+    options = options_text(action.options, shlex.join if action.kind == "command" else ", ".join)
     if action.kind == "human":
         who, options = "a person", str(action.options["prompt"])
     elif action.late:

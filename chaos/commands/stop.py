@@ -1,4 +1,4 @@
-"""``blackstart stop``: the emergency stop."""
+"""``blackstart stop``: the emergency stop, which reverts the user's faults, ends game days and blocks new faults."""
 
 from __future__ import annotations
 

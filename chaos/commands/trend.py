@@ -15,7 +15,7 @@ from rich.table import Table
 from blackstart.errors import InputError
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console, results
-from reports.figures import FIGURES, stored
+from reports.figures import FIGURES_BY_KEY, stored
 from reports.phrases import shortened
 from reports.render.trend import Point, costs_of, latest, page, point
 from reports.rundir import Verdict
@@ -28,6 +28,7 @@ WIDTH = 6
 """Width of the longest bar."""
 SHOWN = {"availability": "load\nanswered", "writes": "writes\nback", "whole": "fully\nreplicated"}
 """The figures of the table, and their titles."""
+SHOWN_OF_DRILLS = {"time_to_acknowledged": "noticed", "time_to_mitigated": "mitigated"}
 
 
 @app.command()
@@ -79,8 +80,9 @@ def table(points: Sequence[Point]) -> Table:
     for title in ("began", "runtime", "commit", "verdict"):
         made.add_column(title)
     columns = []
-    for key, title in SHOWN.items():
-        figure = next(figure for figure in FIGURES if figure.key == key)
+    shown = SHOWN_OF_DRILLS if any(each.verdict.incident for each in points) else SHOWN
+    for key, title in shown.items():
+        figure = FIGURES_BY_KEY[key]
         made.add_column(title, justify="right")
         made.add_column("", no_wrap=True, style="cyan")
         columns.append((key, bars(costs_of(figure, points))))

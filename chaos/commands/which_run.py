@@ -19,13 +19,16 @@ HELP = "A run directory, its name below runs/, 'latest', or 'previous' for the o
 
 def game_day(named: str) -> RunDir:
     """Open a stored run. Raises errors with exit code 2 unless it is a finished game day."""
-    path = Path(named)
-    if not path.exists():
-        if named in (LATEST, PREVIOUS):
-            return _by_time(named)
-        if (RUNS / named).is_dir():
-            path = RUNS / named
-    return _ended(path)
+    if named in (LATEST, PREVIOUS) and not Path(named).exists():
+        return _by_time(named)
+    return _ended(directory_of(named))
+
+
+def directory_of(named: str) -> Path:
+    """A path, or else the directory of that name below :data:`RUNS`."""
+    if not Path(named).exists() and (RUNS / named).is_dir():
+        return RUNS / named
+    return Path(named)
 
 
 def _ended(path: Path) -> RunDir:

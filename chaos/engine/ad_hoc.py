@@ -22,6 +22,8 @@ LEDGER = "corruption.jsonl"
 
 
 class AdHocFault(NamedTuple):
+    """A fault that was injected outside a game day, with its id and its observed effect."""
+
     id: str
     active: ActiveFault
     effect: Effect

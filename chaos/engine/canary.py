@@ -1,4 +1,4 @@
-"""The canaries of a run: started at warm-up and read live. Alarms go to the timeline as they change.
+"""Runs a game day's canaries from warm-up on, reads their probes live, and writes alarm changes to the timeline.
 
 The canaries write their probes into the run directory; alarms are evaluated from those files.
 """
@@ -11,11 +11,11 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
-from canaries.alarm_board import AlarmBoard, alarm_of, event_of
-from canaries.alarms import ZONE
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.board import AlarmBoard, alarm_of, event_of
+from canaries.alarms.evaluation import ZONE
+from canaries.alarms.watchdog import Watchdog
 from canaries.fleet import CanaryFailed, CanaryFleet
-from canaries.watchdog import Watchdog
 from loadgen.fleet import Launcher
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit

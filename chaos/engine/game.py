@@ -10,12 +10,15 @@ from __future__ import annotations
 import contextlib
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
+from blackstart.system import Summary
 from chaos.engine import records
 from chaos.engine.corruption import CorruptionLedger
+from chaos.engine.drill.incident import IncidentWatch
+from chaos.engine.drill.restarts import RestartWatch
 from chaos.engine.host_sampler import host_sampled
 from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
@@ -38,6 +41,7 @@ from reports.alerts.selector import is_of_canaries
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
 from reports.rundir.history import file_sizes
+from reports.rundir.summary import summary_fields
 
 QUIESCE_S = 90.0
 SWEEP_S = 60.0
@@ -101,7 +105,10 @@ class GameDay:
         self.ledger = CorruptionLedger(self.run.ledger, self.run.start_boot_s, self.emit, self._boot_s)
         self.system.records = RunRecords(self.run, self.emit, self.ledger)
         cluster = self.system.about.cluster
-        self.emit("run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster)
+        secrecy = {"hidden": True} if self.playbook.is_hidden else {}
+        self.emit(
+            "run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster, **secrecy
+        )
         unsteady = False
         try:
             with aborts(self.stop, self.run.path, self._locked_out), thread_crashes(self.stop):
@@ -266,11 +273,32 @@ class GameDay:
     def _method(self) -> None:
         assert self.method is not None
         self.monitor.phase = "during"
-        self.method.play(self.system.scheduler)
+        with self._incident_watched(self.method):
+            self.method.play(self.system.scheduler)
+
+    @contextlib.contextmanager
+    def _incident_watched(self, method: Method) -> Iterator[None]:
+        if not self.playbook.is_drill:
+            yield
+            return
+        assert self.parts is not None
+        restarts = RestartWatch(self.system.machine, self.emit)
+        well_for_s = self.playbook.drill_settings.well_for
+        method.incident = IncidentWatch(
+            well_for_s, self.parts.load, restarts, self.clock, self.run.start_boot_s, self.emit
+        )
+        # By itself, since a host that is slow to answer must not delay the stop conditions.
+        look_away = self.system.scheduler.keep_looking(restarts.look)
+        try:
+            yield
+        finally:
+            look_away()
 
     def _steady_after(self) -> None:
         assert self.parts is not None
         self.monitor.phase = "after"
+        if self.parts.has_given_up():
+            self.beyond_recovery.set()
         healed_s = self.clock.now()
         self.clock.sleep(self.plan.after_s)
         limit_s = healed_s + (self.playbook.steady_state_hypothesis.within or 0.0)
@@ -338,6 +366,8 @@ class GameDay:
             reader.finish(self.stop.check_hurry)
         for title, lines in self.system.report().items():
             self.emit("section", title=str(title), lines=[lines] if isinstance(lines, str) else [*map(str, lines)])
+        if (summary := self.system.summary()) != Summary():
+            self.emit("summary", **summary_fields(summary))
 
     def _conclude(self) -> Verdict:
         """Compute the verdict and render the reports."""

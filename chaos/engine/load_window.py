@@ -1,4 +1,4 @@
-"""The load's figures over the last seconds, for probes and stop conditions. Pure."""
+"""Computes the load's recent availability, rate and latency, for steady-state probes and stop conditions. Pure."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ class LoadWindow:
         for line in earlier:
             unanswered[line.get("az", "")] += line["sent"]
         for line in (*earlier, *lines):
-            unanswered[line.get("az", "")] -= _answered(line)
+            unanswered[line.get("az", "")] -= answered(line)
         self.overdue = (+unanswered).total() + lines[-1].get("overdue", 0) if lines else 0
         """A lower bound: the statistics do not say which request an answer belongs to."""
 
     def availability(self) -> float | None:
-        requests = self.overdue + sum(map(_answered, self._lines))
+        requests = self.overdue + sum(map(answered, self._lines))
         return sum(line["ok"] + line["unmet"] for line in self._lines) / requests if requests else None
 
     def operations_per_second(self) -> float | None:
@@ -47,7 +47,7 @@ class LoadWindow:
         return percentile_ms(histogram, quantile)
 
 
-def _answered(line: Line) -> int:
+def answered(line: Line) -> int:
     return int(line["ok"] + line["failed"] + line["unknown"])
 
 

@@ -20,24 +20,30 @@ from blackstart.fault import Spec
 from blackstart.nodes import ALL, NOTHING, Disturbance, GroupView, NodeRef
 from chaos.actions import Planned, system_actions, with_added
 from chaos.engine.corruption import CorruptionLedger
+from chaos.engine.drill.incident import IncidentWatch
 from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work
 from chaos.engine.view import View
 from chaos.faults.registry import faults
-from chaos.planning.guard import BeyondBudget, assess, enforce, hurt
+from chaos.planning.guard import BeyondBudget, assess, enforce, hurt, unreported_groups
 from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
-from chaos.playbook.actions import held_until, moment_of
+from chaos.planning.targets import NoLeader
+from chaos.playbook.actions import FaultAction, held_until, lasts_until_new_leader, moment_of
 from chaos.playbook.model import Playbook
 from chaos.playbook.moments import Moment
+from chaos.playbook.rehearsals import ON_A_COPY
 from reports.phrases import named
 from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
+INCIDENT_POLL_S = 0.5
 MOMENT_POLL_S = 0.05
 CUE_POLL_S, CUE_WAIT_S = 0.001, 2.0
 ATTEMPTS_MAX = 4
+LOSS_UNSEEN_S = 2.0
+"""How long the view may take to show what a node lacks that has returned without its data."""
 
 
 class NoTargets(InputError):
@@ -88,9 +94,13 @@ class Method:
         self.procedures = targets.procedures
         self.watch_for = targets.watch_for
         self.is_firing: Callable[[str], bool | None] = lambda name: None
+        self.incident: IncidentWatch | None = None
+        """Set for a drill."""
         self.first_injection_s: float | None = None
         self._turn = threading.Lock()
         self._unconfirmed: set[int] = set()
+        self._ended_losses: list[tuple[float, Disturbance]] = []
+        """The time at which each ended, and its harm."""
 
     def preflight(self) -> None:
         """Check that every fault is supported and that the schedule stays within the blast radius.
@@ -104,7 +114,7 @@ class Method:
             elif action.kind != "human":
                 self.faults.preflight(action.kind, Spec(action.name, action.targets, action.options))
         for action, total in to_guard(self.plan, self.playbook, self.nodes):
-            if action.kind != "human":
+            if action.kind not in ("human", *ON_A_COPY):
                 self._guard(action, total)
 
     def play(self, scheduler: Scheduler) -> None:
@@ -170,7 +180,7 @@ class Method:
         self.finished.add(action.number)
 
     def _strike(self, action: Planned, began: float, moved_s: float) -> Work:
-        """Inject a fault as soon as there is room for it, hold it, and revert it."""
+        """Inject a fault as soon as there is room for it, and the leader that it aims at. Hold it, and revert it."""
         patience_s = patience_of(action, self.playbook)
         while True:
             try:
@@ -188,10 +198,10 @@ class Method:
                 self._skip(action, str(error))
                 yield began + moved_s + action.end_s
                 return
-            except BeyondBudget as error:
+            except (BeyondBudget, NoLeader) as error:
                 late = self.clock.now() >= began + moved_s + action.start_s + patience_s
                 may_be_left_out = action.optional or (action.kind == "power-off" and patience_s > 0)
-                if late and may_be_left_out:
+                if late and may_be_left_out and isinstance(error, BeyondBudget):
                     self._skip(action, str(error))
                     return
                 if late or not patience_s:
@@ -203,7 +213,9 @@ class Method:
         end = injected_s + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
         if not action.optional:
             self.verify(standing)
-        if not standing.fault.damage:  # damage is instantaneous, and the database must repair it
+        if self.incident is not None:
+            yield from self._hold_until_mitigated(self.incident, standing, end)
+        elif not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield from self._hold(action, end)
         self._heal(action.number)
 
@@ -225,15 +237,38 @@ class Method:
             raise BeyondBudget(f"'{action.name}' cannot begin: {error.message}") from None
 
     def _hold(self, action: Planned, end_s: float) -> Work:
-        """Keep a fault until ``end_s``, or until the alarm fires that it waits for."""
-        alarm = held_until(self.playbook.method[action.number])
-        if not alarm:
+        """Keep a fault until ``end_s``, or until what it waits for."""
+        written = self.playbook.method[action.number]
+        has_come: Callable[[], bool | None]
+        if alarm := held_until(written):
+            has_come, came, missed = partial(self.is_firing, alarm), f"{alarm} has fired", f"{alarm} has not fired"
+        elif lasts_until_new_leader(written):
+            has_come = partial(self._is_replaced, self.active[action.number].action.targets)
+            came, missed = "another node leads", "no other node has led"
+        else:
             yield end_s
             return
-        while not self.is_firing(alarm) and self.clock.now() < end_s:
+        while not has_come() and self.clock.now() < end_s:
             yield min(end_s, self.clock.now() + ALARM_POLL_S)
-        outcome = "has fired" if self.is_firing(alarm) else "has not fired in time"
-        self.emit("note", text=f"'{action.name}' ends: {alarm} {outcome}")
+        self.emit("note", text=f"'{action.name}' ends: {came if has_come() else f'{missed} in time'}")
+
+    def _is_replaced(self, targets: Sequence[str]) -> bool:
+        """Whether other nodes lead all groups to which these belong."""
+        theirs = [group for group in self.watch.view.group_views() if not set(group.voters).isdisjoint(targets)]
+        return bool(theirs) and all(group.leader not in (None, *targets) for group in theirs)
+
+    def _hold_until_mitigated(self, incident: IncidentWatch, standing: ActiveFault, end_s: float) -> Work:
+        incident.restarts.ignore(())
+        if standing.action.number in self._unconfirmed:
+            end_s = self.clock.now()  # the run is invalid already, so nobody should wait for it
+        # By its end, the players may have removed what would confirm it.
+        awaits_proof = _builds_up(standing.action.kind)
+        while not incident.is_mitigated() and self.clock.now() < end_s:
+            if awaits_proof and incident.has_hurt:
+                awaits_proof = False
+                self.verify(standing)
+            yield min(end_s, self.clock.now() + INCIDENT_POLL_S)
+        incident.end()
 
     def _under_fault(self) -> set[str]:
         struck = {name for standing in list(self.active.values()) for name in standing.action.targets}
@@ -266,6 +301,8 @@ class Method:
             standing = self.active[action.number] = ActiveFault(action, fault, harm)
             if fault.damage:
                 self.ledger.planned(action.name, action.kind, fault.damage)
+            if self.incident is not None:
+                self.incident.begin(action.targets)
             self._event(action, "injecting")
             if self.first_injection_s is None:
                 self.first_injection_s = self.clock.now()
@@ -276,6 +313,9 @@ class Method:
                 del self.active[action.number]
                 self.ledger.abandoned(fault.damage)
                 continue
+            except Exception:
+                self._unconfirmed.add(action.number)  # whatever its revert will say
+                raise
             self.nodes = with_added(self.nodes, [action])
             self._event(action, "injected", detail, fault.no_path)
             return standing
@@ -284,6 +324,7 @@ class Method:
     def _disturbed(self) -> Disturbance:
         """The combined impact of this method's faults, other active faults and unrepaired damage."""
         own = [standing.harm for standing in list(self.active.values())]
+        own += [harm for ended_s, harm in self._ended_losses if self.clock.now() < ended_s + LOSS_UNSEEN_S]
         return reduce(Disturbance.and_also, [*own, *self.active_harm()], self.ledger.standing())
 
     def verify(self, standing: ActiveFault) -> Effect:
@@ -308,7 +349,8 @@ class Method:
         moment, cue = moment_of(self.playbook.method[action.number]), None
         if moment is not None and moment.event == "acknowledgement":
             cue = partial(self._await_again, moment)
-        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm, cue)
+        is_drill = self.incident is not None
+        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm, cue, is_drill)
 
     def _await_again(self, moment: Moment) -> None:
         """Preparing a fault takes tenths of a second, in which a store syncs. So it strikes at the next such moment."""
@@ -323,7 +365,11 @@ class Method:
         view, safety = self.watch.view, self.playbook.safety
         by_name: Mapping[str, NodeRef] = {node.name: node for node in self.nodes}
         silent = frozenset(self.watch.roles) - view.answering
-        impact = assess(total.and_also(NOTHING._replace(down=silent)), view.group_views(), by_name)
+        groups = list(view.group_views())
+        if action.kind in faults() and faults()[action.kind].permanent:
+            silent |= view.out_of_service
+            groups += unreported_groups(action.targets, silent, by_name)
+        impact = assess(total.and_also(NOTHING._replace(down=silent, hurt=view.lost)), groups, by_name)
         overridden = enforce(f"'{action.name}'", impact, safety.budget, unsafe=safety.unsafe)
         if not self.explain or (action.late and not action.targets):  # who it disturbs is known only at injection
             return
@@ -341,7 +387,7 @@ class Method:
 
     def _heal(self, number: int) -> str | None:
         """Revert one fault. On failure, returns the reason and leaves it active for :meth:`heal_rest` to retry."""
-        action, fault, _ = self.active[number]
+        action, fault, harm = self.active[number]
         lasting = not fault.damage  # for damage, the ledger reports the repair
         if lasting:
             self._event(action, "healing")
@@ -351,6 +397,8 @@ class Method:
             self._event(action, "failed", f"could not be undone: {error}")
             self.stop.request("error", f"'{action.name}' could not be undone: {error}")
             return f"'{action.name}': {error}"
+        if lasting and harm.hurt:
+            self._ended_losses.append((self.clock.now(), NOTHING._replace(hurt=harm.hurt)))
         del self.active[number]
         self.finished.add(number)
         if lasting:
@@ -384,7 +432,15 @@ def _id(action: Planned) -> str:
 def not_alone(
     action: Planned, plan: RunPlan, playbook: Playbook, finished: set[int], others_in: bool, view: View
 ) -> str:
-    """Why an action that must run by itself (option ``alone``) cannot start yet; otherwise the empty string."""
+    """Why an action that must run by itself cannot start yet; otherwise the empty string.
+
+    Such are those with the option ``alone``, and a drawn loss of data. Earlier drawn faults may have been delayed, and
+    one of them beside the loss would leave no majority that has the data.
+    """
+    written = playbook.method[action.number]
+    if isinstance(written, FaultAction) and action.optional and written.fault.harm() == "lost":
+        is_last = all(earlier.number in finished for earlier in plan.actions if earlier.start_s < action.start_s)
+        return "" if is_last and not others_in else "an earlier fault has not ended"
 
     def alone(number: int) -> bool:
         return bool(getattr(playbook.method[number], "alone", False))

@@ -1,4 +1,4 @@
-"""The files written before a run begins: the plan for the report, and the resolved playbook."""
+"""Writes the files that a run stores before it begins: the plan for the report, and the resolved playbook."""
 
 from __future__ import annotations
 
@@ -37,11 +37,8 @@ KINDS = {
 }
 
 
-def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
-    """Build the content of ``plan.json``: the faults, load and checks chosen before the run changes anything."""
-    playbook, plan = prepared.playbook, prepared.plan
-    load, probes = playbook.load, playbook.steady_state_hypothesis.probes
-    faults = [
+def _planned_faults(prepared: Prepared) -> list[PlannedFault]:
+    return [
         PlannedFault(
             name=action.name,
             kind=action.kind,
@@ -51,9 +48,16 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             options=action.options,
             undo=action.undo,
         )
-        for action in plan.actions
+        for action in prepared.plan.actions
         if action.kind != "human"
     ]
+
+
+def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptions) -> Plan:
+    """Build the content of ``plan.json``: the faults, load and checks chosen before the run changes anything."""
+    playbook, plan = prepared.playbook, prepared.plan
+    load, probes = playbook.load, playbook.steady_state_hypothesis.probes
+    faults = _planned_faults(prepared)
     return Plan(
         playbook=prepared.name,
         title=playbook.title,
@@ -101,6 +105,9 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "unworkable": list(prepared.unworkable),
             "before_s": plan.before_s,
             "after_s": plan.after_s,
+            "headline": playbook.report.headline,
+            "chart": playbook.report.chart,
+            **({"drill": playbook.drill_settings.model_dump()} if playbook.is_drill else {}),
             # Such a playbook can be played again by its name, wherever Blackstart is.
             "shipped": prepared.path.resolve().parent == PLAYBOOKS and not prepared.variables,
             **environment(prepared, options),
@@ -111,7 +118,8 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
 def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
     """Extra ``plan.json`` fields for a run on an existing system. An external one counts as a single partition."""
     if isinstance(prepared.subject, ExternalTarget):
-        return {"targets": str(prepared.topology_path.resolve()), "partitions": 1}
+        copy = {"private_copy": True, "copy_options": list(prepared.copy_options)} if prepared.on_copy else {}
+        return {"targets": str(prepared.topology_path.resolve()), "partitions": 1, **copy}
     return {"shipped": False} if options.cluster else {}
 
 
@@ -185,6 +193,7 @@ DURATIONS = {
     "interval", "window", "within", "clears-within", "patience", "every", "down", "lag", "latency",
     "shortest", "longest", "settle",
     "bake", "node-bake", "ramp", "to", "from", "until",
+    "back-within", "well-for", "alert", "acknowledged", "cause", "mitigated",
 }  # fmt: skip
 
 

@@ -24,7 +24,7 @@ When = Literal["before", "during", "after"]
 
 
 class Monitor:
-    """Judges the steady state and the stop conditions while the run goes on."""
+    """Evaluates a playbook's steady-state probes and stop conditions while its game day runs."""
 
     def __init__(self, playbook: Playbook, parts: Parts, clock: Clock, emit: Emit, stop: StopRequest) -> None:
         self.playbook = playbook

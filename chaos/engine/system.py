@@ -1,6 +1,8 @@
-"""What a game day needs besides :class:`blackstart.System`: a clock, load, an observer and a way to inject faults.
+"""The interfaces through which the game day engine uses a system: its clock, load, observer and fault injection.
 
-:mod:`chaos.systems.external` provides these for any plug-in or target file, and :mod:`cluster.gameday` for
+A game day needs these besides :class:`blackstart.System`.
+
+:mod:`chaos.systems` provides these for any plug-in or target file, and :mod:`cluster.gameday` for
 Blackstart's own database. The engine does not know whether nodes are containers, processes or coroutines.
 """
 
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
     from chaos.engine.corruption import CorruptionLedger
     from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import ProbeTarget
+    from chaos.engine.stop import StopRequest
     from chaos.engine.view import View
     from chaos.playbook.moments import Moment
     from reports.rundir import CheckResult, RunDir
@@ -164,7 +167,7 @@ class EvidenceReader(Protocol):
 
 
 class Watch(Protocol):
-    """Observes node reachability, leaders and the replication of groups."""
+    """The interface for observing a system: which nodes respond, which lead, and how its groups are replicated."""
 
     @property
     def view(self) -> View: ...
@@ -212,7 +215,7 @@ class Injection(Protocol):
 
 
 class Faults(Protocol):
-    """Creates faults for a system's nodes."""
+    """The interface through which a game day checks and prepares faults for a system's nodes."""
 
     def preflight(self, kind: str, spec: Spec) -> None:
         """Raise if this system has no mechanism for the fault."""
@@ -228,7 +231,7 @@ class Faults(Protocol):
 
 
 class Procedure(Protocol):
-    """A kind of action that takes many steps and has no undo, such as a deployment."""
+    """The interface of a playbook action that takes many steps and has no undo, such as a deployment."""
 
     def prepare(self, action: Planned) -> None:
         """Validate and set up an action before the load starts. Raises ``InputError`` if it cannot work."""
@@ -238,6 +241,18 @@ class Procedure(Protocol):
         self, action: Planned, turn: AbstractContextManager[Any], under_fault: Callable[[], Collection[str]]
     ) -> Iterator[float]:
         """Run the action, yielding the seconds to wait between steps. No fault is injected while ``turn`` is held."""
+        ...
+
+
+class JudgingProcedure(Procedure, Protocol):
+    """A multi-step playbook action that adds claims of its own to the verdict, as a rehearsed restore does."""
+
+    checks: list[CheckResult]
+    has_given_up: bool
+    """Whether it has left the system in a state from which it will not recover."""
+
+    def join(self, emit: Emit, stop: StopRequest) -> None:
+        """Become a part of a game day."""
         ...
 
 
@@ -296,6 +311,8 @@ class Parts(NamedTuple):
     in_vain: Callable[[], str | None] = lambda: None
     """A message while no operation of the user's own load has succeeded, else None."""
     alerts: Alerts | None = None
+    has_given_up: Callable[[], bool] = lambda: False
+    """Whether an action has left the system in a state from which it will not recover."""
 
     def is_firing(self, name: str) -> bool | None:
         """Whether an alarm of the canaries or an alert of the user's is firing; None if that is not known."""

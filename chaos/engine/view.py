@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from blackstart.nodes import GroupView
+from blackstart.nodes import GroupView, Hurt
 
 
 @dataclass(frozen=True, slots=True)
 class WatchedGroup:
-    """One replication group as its members see it."""
+    """The observed state of one replication group (the replicas of one partition), as its members see it."""
 
     view: GroupView
     full: bool
@@ -32,6 +32,10 @@ class View:
 
     answering: frozenset[str]
     groups: tuple[WatchedGroup, ...]
+    lost: frozenset[Hurt] = field(default=frozenset(), kw_only=True)
+    """The replicas that responding nodes have lost with their disks, while their groups still count them as voters."""
+    out_of_service: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """The nodes that respond, but neither vote nor report their replicas."""
 
     @property
     def below(self) -> int:

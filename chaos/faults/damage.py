@@ -26,7 +26,7 @@ HASH_BYTES = 16
 
 @dataclass(frozen=True, slots=True)
 class DamageRequest:
-    """The options of a ``bit-rot`` action."""
+    """The options of a ``bit-rot`` action, from which the corruption of a node's files is computed."""
 
     place: Place
     mode: Mode

@@ -1,4 +1,4 @@
-"""Runs a single-node :class:`~chaos.faults.kind.Kind` on all targets of an action."""
+"""Applies a single-node fault (a :class:`~chaos.faults.kind.Kind`) to all targets of a playbook action."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import random
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from typing import Any, ClassVar, NamedTuple
 
 from blackstart.change import ENDED, Change, Effect, Lease, Step, step
@@ -85,6 +86,8 @@ class PerNode(Fault[Any, Linux | Simulator]):
         def renew(node: str) -> None:
             target = self._targets[node]
             if self._has_escaped(target.victim):
+                if spec.may_be_repaired:
+                    return
                 raise PlatformError(f"{target.victim.name} ended or restarted, and no longer has the fault")
             # After the undo, these steps could restore a fault that the host would not revert again.
             if (steps := target.kind.renewal(target.victim)) and machine.extend(lease, target.victim.name):
@@ -131,6 +134,7 @@ class PerNode(Fault[Any, Linux | Simulator]):
             if machine.process(node) is None:
                 raise FaultRefused("it is off")
             victim = machine.victim(lease, node, peers, everybody=kind.peers() is None)
+            victim = replace(victim, may_be_repaired=spec.may_be_repaired)
             if self.needs_disk:
                 victim.host.call("own_disk", process=victim.process, path=victim.data)
             return _Target(kind, victim, kind.undo(victim))

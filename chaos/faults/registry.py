@@ -1,4 +1,4 @@
-"""All faults by name.
+"""Finds the built-in and plug-in fault classes, and indexes them by the names that playbooks use.
 
 A fault needs no registration. It is a subclass of ``Fault`` or ``Kind`` with a ``name``, either in one of
 :data:`PACKAGES` or behind an entry point of the group ``blackstart.faults``. Those of Blackstart's own database

@@ -1,4 +1,4 @@
-"""Requests to the API server, as plain JSON."""
+"""A client that sends requests to the Kubernetes API server, as plain JSON."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ GROUPS = {
 
 
 class ApiError(RuntimeFailed):
-    """``status`` is 0 if the API server did not answer."""
+    """A failed request to the Kubernetes API server. ``status`` is 0 if the server did not answer."""
 
     def __init__(self, message: str, status: int = 0) -> None:
         super().__init__(message)
@@ -63,7 +63,7 @@ def _split_paths(text: str) -> list[Path]:
 
 
 class Api:
-    """Thread-safe. Requests raise :class:`ApiError`."""
+    """A thread-safe client of the Kubernetes API server. Requests raise :class:`ApiError`."""
 
     def __init__(self, settings: Kubernetes) -> None:
         self.context = settings.context

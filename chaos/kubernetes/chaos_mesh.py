@@ -34,11 +34,11 @@ Number = str | int | float
 
 
 class Unconvertible(ValueError):
-    """Each argument is a problem, and begins with its field."""
+    """Raised if a Chaos Mesh manifest cannot be converted. Each argument is a problem, and begins with its field."""
 
 
 class Fields:
-    """A mapping that knows which of its fields have not been read."""
+    """A mapping in a Chaos Mesh manifest that tracks its unread fields, so that the conversion can refuse them."""
 
     def __init__(self, values: Json, path: str = "") -> None:
         self.values = dict(values)
@@ -104,7 +104,9 @@ def _is_in_use(value: object) -> bool:
 
 
 class Conversion:
-    """Raises :class:`Unconvertible`. ``notes`` say where the result only resembles the original.
+    """Converts one Chaos Mesh manifest to a playbook and its target file.
+
+    Raises :class:`Unconvertible`. ``notes`` say where the result only resembles the original.
 
     ``namespace`` is for a manifest that names none.
     """

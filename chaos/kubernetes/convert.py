@@ -1,4 +1,4 @@
-"""``blackstart convert``: Chaos Mesh manifests as playbooks."""
+"""``blackstart convert``: converts each Chaos Mesh manifest of a file to a playbook and its target file."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import yaml
 
 from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
-from chaos.audit.playbooks import as_yaml
+from chaos.audit.planning.playbooks import as_yaml
 from chaos.commands import remote
 from chaos.commands.new_files import write_new
 from chaos.kubernetes.chaos_mesh import Conversion, Unconvertible

@@ -1,4 +1,4 @@
-"""Who we are to the API server: the token, the credential plug-in and the impersonation of a kubeconfig's user.
+"""Authenticates to the Kubernetes API server as a kubeconfig's user: by token, credential plug-in and impersonation.
 
 The official client ignores impersonation, waits for a plug-in without limit, and goes on anonymously if that fails.
 No message here quotes a token, or the arguments or output of a plug-in.

@@ -22,7 +22,7 @@ from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import Site
 from chaos.machines.record import TargetRecord
 from chaos.playbook.questions import ADDRESS
-from chaos.systems.external.file import NO_DATA, NODES_MAX, TargetFile, TargetNode
+from chaos.systems.file import NO_DATA, NODES_MAX, TargetFile, TargetNode
 
 STORAGE = {"persistentVolumeClaim", "ephemeral", "hostPath", "emptyDir", "nfs", "iscsi"}
 """A pod without any of these volumes keeps no data."""

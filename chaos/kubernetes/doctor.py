@@ -1,4 +1,4 @@
-"""What ``blackstart doctor`` looks at in a Kubernetes cluster."""
+"""Checks for ``blackstart doctor`` that a Kubernetes cluster meets the requirements of a game day."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from chaos.kubernetes import permissions
 from chaos.kubernetes.api import Api, pinned
 from chaos.kubernetes.discovery import discover
 from chaos.kubernetes.settings import Kubernetes, from_flags
-from chaos.systems.external import file
+from chaos.systems import file
 
 
 def subject(flags: Mapping[str, str]) -> tuple[Kubernetes, permissions.Rules]:

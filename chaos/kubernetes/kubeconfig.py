@@ -1,4 +1,7 @@
-"""One context of a kubeconfig. The official client merges the files, and reads the address and TLS settings."""
+"""Loads one context of a kubeconfig: the address of a Kubernetes API server, and the credentials for it.
+
+The official client merges the files, and reads the address and TLS settings.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ MISSING_FILE = "File does not exist"
 
 
 class Context:
-    """Where the API server is, and who we are to it. Raises :class:`InputError`."""
+    """A kubeconfig's context: the API server's address, and our credentials for it. Raises :class:`InputError`."""
 
     def __init__(self, files: str, name: str) -> None:
         try:

@@ -1,4 +1,4 @@
-"""The user's pods as a machine: through the API alone, or with agents.
+"""Controls the user's Kubernetes pods as the nodes of a game day: through the API alone, or with privileged agents.
 
 A node is a place in a workload. It is one pod, known by UID, until that is gone, and then the pod that replaces it.
 """
@@ -54,6 +54,8 @@ class Place(NamedTuple):
 
 
 class Pods(Clients):
+    """The machine whose nodes are the user's Kubernetes pods, controlled through the API alone."""
+
     name = "pods"
     missing_hint = "Most faults need agents: give 'image' under 'kubernetes' in the target file."
 
@@ -282,9 +284,12 @@ def _accepts_at_ipv6_loopback(reach: Callable[..., Json]) -> bool:
 
 
 class PodsWithAgents(Pods, OnAgents):
-    """A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to
-    five minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod.
-    A file system that a fault has shut down is mounted again only for a new pod, so then any pod is deleted."""
+    """The machine whose nodes are Kubernetes pods, with agents that inject faults inside them.
+
+    A container that a fault has ended comes back in a new pod, since the kubelet would delay its restart by up to five
+    minutes. The kubelet does restart it if that would lose a volume, or if nobody would replace the pod. A file system
+    that a fault has shut down is mounted again only for a new pod, so then any pod is deleted.
+    """
 
     name = "pods-with-agents"
     missing_hint = ""

@@ -1,4 +1,4 @@
-"""The objects that Blackstart creates. Pure."""
+"""Builds the Kubernetes manifests of the pods and Jobs that Blackstart creates in a cluster. Pure."""
 
 from __future__ import annotations
 

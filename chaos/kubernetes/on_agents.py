@@ -1,4 +1,4 @@
-"""Faults inside pods, through the agents on their Kubernetes nodes.
+"""Injects faults inside pods, through the privileged agents on their Kubernetes nodes.
 
 A cut has rules at both ends. Through a Service, a pod sees the Service's address in place of the one that it calls, and
 only the called pod sees both real addresses.

@@ -1,4 +1,4 @@
-"""What a game day needs in a cluster: one list, which is both checked and printed as RBAC."""
+"""The permissions that a game day needs in a cluster: one list, which is both checked and printed as RBAC."""
 
 from __future__ import annotations
 
@@ -34,6 +34,8 @@ DATABASE: Rules = {"pods/log": "get"} | dict.fromkeys(
 
 
 class Requirement(NamedTuple):
+    """The result of checking one thing that a game day needs in a cluster. ``problem`` is empty if it is met."""
+
     what: str
     problem: str
 

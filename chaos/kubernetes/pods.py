@@ -1,4 +1,4 @@
-"""Pods as the API describes them, and a view of a namespace that keeps itself up to date."""
+"""Parses the Kubernetes API's descriptions of pods, and watches a namespace to keep a list of its pods up to date."""
 
 from __future__ import annotations
 
@@ -52,6 +52,8 @@ def _controller(metadata: Json) -> tuple[str, str]:
 
 @dataclass(frozen=True)
 class Pod:
+    """A Kubernetes pod, as the API server described it at one moment."""
+
     name: str
     namespace: str
     uid: str
@@ -151,7 +153,10 @@ class Pod:
 
 
 class PodWatch:
-    """The pods of a namespace. If the API server stays unreachable it raises, rather than show an old state."""
+    """A view of a namespace's pods that keeps itself up to date.
+
+    If the API server stays unreachable it raises, rather than show an old state.
+    """
 
     def __init__(self, api: Api, namespace: str, closing: threading.Event) -> None:
         self._api = api

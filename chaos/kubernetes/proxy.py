@@ -1,4 +1,4 @@
-"""The proxy through which the API server is reached, as ``kubectl`` uses it."""
+"""Connects to the Kubernetes API server through an HTTP, HTTPS or SOCKS5 proxy, as ``kubectl`` does."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ PORTS = {"http": 80, "https": 443, "socks5": 1080}
 
 
 class Proxy:
-    """``url`` is a kubeconfig's ``proxy-url``, or comes from the environment. It may hold a password."""
+    """An HTTP, HTTPS or SOCKS5 proxy through which the Kubernetes API server is reached.
+
+    ``url`` is a kubeconfig's ``proxy-url``, or comes from the environment. It may hold a password.
+    """
 
     def __init__(self, url: str) -> None:
         self._parts = parts = urlsplit(url if "://" in url else f"http://{url}")

@@ -1,4 +1,4 @@
-"""A target file and first playbooks for the workloads of a namespace. Read-only."""
+"""Generates a target file and first playbooks for the workloads of a Kubernetes namespace, which it only reads."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which cluster and namespace, and what may run there."""
+"""The Kubernetes settings of a target file: which cluster and namespace, and what may run there."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ NAMESPACE = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 
 
 class Kubernetes(Strict):
-    """Where the pods are. Nothing outside the namespace is ever a target."""
+    """The cluster and namespace of the pods. Nothing outside the namespace is ever a target."""
 
     context: Exact = Field(min_length=1, description="of the kubeconfig; the current one is never assumed")
     namespace: str = Field(pattern=NAMESPACE)

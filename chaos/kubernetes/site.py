@@ -1,4 +1,7 @@
-"""One owner's connection to a namespace: its pods, and the workers that the owner starts. It starts them on demand."""
+"""Connects to a Kubernetes namespace, watches its pods, and starts Blackstart's worker pods there on demand.
+
+Each connection has one owner, to whom its workers belong.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +29,12 @@ JOB = "job-name"
 
 
 class NoAgent(Exception):
-    """An agent was needed within :meth:`Site.without_agents`."""
+    """Raised if an operation needs a privileged agent's pod while :meth:`Site.without_agents` rules that out."""
 
 
 class Site:
+    """A connection to a Kubernetes namespace that watches its pods, and starts and removes ``owner``'s worker pods."""
+
     def __init__(self, settings: Kubernetes, owner: str) -> None:
         self.settings = settings
         self.owner = owner

@@ -1,4 +1,4 @@
-"""Commands in pods, and connections to their ports, through the API server's WebSockets."""
+"""Runs commands in pods and connects to their ports, through the Kubernetes API server's WebSockets."""
 
 from __future__ import annotations
 

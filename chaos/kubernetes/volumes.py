@@ -1,4 +1,4 @@
-"""What the API tells about a pod's volume. Only an agent can see the rest."""
+"""Checks a pod's volume as far as the Kubernetes API describes it. Only an agent can see the rest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The program of the pods that Blackstart starts: operations on a Unix socket, which ``exec`` relays.
+"""The main program of Blackstart's worker pods: carries out the controller's operations, such as a fault's steps.
+
+They arrive on a Unix socket, which Kubernetes's ``exec`` relays.
 
 It is the pod's main process, not the command of that ``exec``, which a container runtime may kill with its connection.
 The protocol and the leases are those of :mod:`chaos.machines.agent.targetops.agent`.
@@ -206,6 +208,8 @@ def replace_if_dead(process: Process, path: str, body: Any) -> None:
 
 
 class Server:
+    """The server in a worker pod, which carries out the operations that arrive on its Unix socket."""
+
     def __init__(self) -> None:
         self.heard = boot_clock()
         self.workers = ThreadPoolExecutor(agent.WORKERS)

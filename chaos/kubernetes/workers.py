@@ -1,4 +1,7 @@
-"""The controller's side of a worker (:mod:`chaos.kubernetes.worker`): the connection, and a program that it runs."""
+"""Connects the controller to Blackstart's worker pods, and runs a load driver or a canary in one.
+
+The pod's side is :mod:`chaos.kubernetes.worker`.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,10 @@ while data := worker.recv(1 << 16):
 
 
 class WorkerSession(AgentSession):
-    """Its heartbeat keeps the worker alive, and ends the session if the worker's node has gone silent."""
+    """The controller's connection to one worker pod.
+
+    Its heartbeat keeps the worker alive, and ends the session if the worker's node has gone silent.
+    """
 
     def __init__(self, api: Api, pod: Pod) -> None:
         super().__init__()

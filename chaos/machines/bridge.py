@@ -1,4 +1,6 @@
-"""Nodes in network namespaces on a Linux bridge: containers, and the processes of the local runtime.
+"""Cuts the links and the power of nodes that live in network namespaces on a Linux bridge.
+
+Those are containers, and the processes of the local runtime.
 
 A cut is one nftables transaction on the bridge. The bridge cannot send resets, so for those each node gets a table in
 its own namespace; a node that restarts is cut again at the next renewal.
@@ -41,17 +43,22 @@ class Bridged(Linux):
     def cgroup(self, node: str) -> str | None:
         """The control group that freezes the node; None while it is down."""
 
+    def family(self) -> str:
+        """The nftables family of the tables on the bridges."""
+        return "bridge"
+
     def table(self, lease: Lease, suffix: str = "") -> str:
         return nft.table_name(self.id, lease.id + suffix)
 
     def delete_table(self, table: str) -> None:
         """Undo step: delete a fault's nftables table from the bridges."""
-        self.on_bridges("nft", text=nft.delete_table(table))
+        self.on_bridges("nft", text=nft.delete_table(table, self.family()))
 
     def drop_tables(self) -> list[str]:
         """Delete all of this machine's nftables tables from the bridges, even those that no journal lists."""
-        listing = "".join(self.on_bridges("run", argv=["nft", "list", "tables", "bridge"]))
-        names = [line.split()[-1] for line in listing.splitlines() if line.startswith(f"table bridge {self.id}_")]
+        listing = "".join(self.on_bridges("run", argv=["nft", "list", "tables", self.family()]))
+        ours = f"table {self.family()} {self.id}_"
+        names = [line.split()[-1] for line in listing.splitlines() if line.startswith(ours)]
         for name in (names := list(dict.fromkeys(names))):
             self.delete_table(name)
         return names
@@ -73,17 +80,18 @@ class Bridged(Linux):
     def cut(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> Change:
         if how == "reset":
             return self._reset(lease, pairs)
-        table = self.table(lease)
+        table, family = self.table(lease), self.family()
 
         def apply() -> str:
             cut = self._address_pairs(pairs)
-            bridges = self.on_bridges("nft", text=nft.cut_pairs(table, cut, lease.seconds, new_only=how == "new"))
+            rules = nft.cut_pairs(table, cut, lease.seconds, family, new_only=how == "new")
+            bridges = self.on_bridges("nft", text=rules)
             where = f" on each of {len(bridges)} machines" if len(bridges) > 1 else ""
             return f"{len(pairs)} ordered pairs of nodes cut in one transaction{where} ({len(cut)} pairs of addresses)"
 
         def renew() -> None:
             if cut := self._address_pairs(pairs):  # a container that has restarted may have other addresses
-                self.on_bridges("nft", text=nft.renew_pairs(table, cut, lease.seconds))
+                self.on_bridges("nft", text=nft.renew_pairs(table, cut, lease.seconds, family))
 
         return Change(apply, [step("delete_table", table=table)], renew)
 
@@ -130,7 +138,7 @@ class Bridged(Linux):
         return list(for_each(links, probe).values())
 
     def packets_stopped(self, lease: Lease, pairs: Collection[Pair], how: CutMode) -> int:
-        argv = ["nft", "-j", "list", "table", "ip" if how == "reset" else "bridge", self.table(lease)]
+        argv = ["nft", "-j", "list", "table", "ip" if how == "reset" else self.family(), self.table(lease)]
         if how == "reset":
             return sum(map(nft.packets_dropped, self._inside(self.resetters(pairs), "run", argv=argv)))
         return sum(map(nft.packets_dropped, self.on_bridges("run", argv=argv)))
@@ -142,10 +150,10 @@ class Bridged(Linux):
         return [address for node in nodes for address in self.addresses(node)]
 
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
-        table, addresses = self.table(lease, "p"), self.silenced_with(nodes)
+        table, addresses, family = self.table(lease, "p"), self.silenced_with(nodes), self.family()
 
         def apply() -> str:
-            self.on_bridges("nft", text=nft.silence(table, addresses, lease.seconds))
+            self.on_bridges("nft", text=nft.silence(table, addresses, lease.seconds, family))
             hosts, cut = self.by_host(self.running(nodes)), self._cut_power if lose_unsynced else self._halt
             done = for_each(hosts, lambda host: cut(host, hosts[host]))
             return "; on another machine, ".join(done.values()) or "no node was on"
@@ -156,7 +164,7 @@ class Bridged(Linux):
             step("power_on", nodes=list(nodes), stagger_s=stagger_s, marked=lose_unsynced),
         ]
         return Change(
-            apply, undo, lambda: self.on_bridges("nft", text=nft.renew_silence(table, addresses, lease.seconds))
+            apply, undo, lambda: self.on_bridges("nft", text=nft.renew_silence(table, addresses, lease.seconds, family))
         )
 
     def _halt(self, host: Host, nodes: Sequence[str]) -> str:

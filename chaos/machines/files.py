@@ -9,10 +9,12 @@ from blackstart.capabilities import READ_BYTES_MAX
 from chaos.machines.agent.host import Host, HostError
 
 BLOCK_BYTES = 4096
+TEMPORARY_BYTES = 4 << 20
+"""What a restart may free by deleting temporary files. More room than this is somebody's repair."""
 
 
 class MountedFiles:
-    """The data directory of a running node, as :class:`blackstart.capabilities.DataFiles`."""
+    """Gives access to the files in a running node's data directory, as :class:`blackstart.capabilities.DataFiles`."""
 
     def __init__(self, host: Host, root: str) -> None:
         self._host = host

@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any, TypeVar
@@ -86,6 +87,8 @@ class Victim:
     env: Mapping[str, str] | None = None
     """A container's settings for libfaketime."""
     lease_s: float = 0.0
+    may_be_repaired: bool = False
+    """Whether people must be able to stop and restart it during the fault."""
 
 
 class Linux(Kill, Power, Network, Disk):
@@ -181,7 +184,13 @@ class Linux(Kill, Power, Network, Disk):
                 f"{node} ended while its disk was being filled" if size is None else f"{size >> 20} MiB taken on {node}"
             )
 
-        return Change(lambda: "; ".join(for_each(nodes, fill).values()), self.remove_filler(list(nodes), file))
+        def keep_full(node: str) -> None:
+            with suppress(FaultRefused):  # it is off
+                path = f"{self.data_path(node)}/{file}"
+                self.host_of(node).call("grow_filler", path=path, left=left_bytes, at_most=files.TEMPORARY_BYTES)
+
+        undo = self.remove_filler(list(nodes), file)
+        return Change(lambda: "; ".join(for_each(nodes, fill).values()), undo, lambda: for_each(nodes, keep_full))
 
     def _unless_dead(self, node: str, work: Callable[[], T]) -> T | None:
         """Run ``work``. Returns None if it fails and the node, through which its disk is reached, has exited."""

@@ -1,4 +1,4 @@
-"""Kernel features that a host may lack."""
+"""Tests whether a host has a kernel feature that a fault needs."""
 
 from __future__ import annotations
 

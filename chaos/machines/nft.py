@@ -2,7 +2,8 @@
 
 Every fault has a table of its own in the bridge family, named after the cluster and the fault, so that undoing it
 cannot touch any other rule. One transaction is atomic: a whole zone is cut between one packet and the next.
-Elements carry a ``timeout``: the kernel reverts the fault unless it is renewed.
+Elements carry a ``timeout``: the kernel reverts the fault unless it is renewed. For another ``family``, see
+:mod:`chaos.machines.link_family`.
 
 Sets are declared with ``typeof``. A set that nft 1.1.2 or newer has declared with ``type`` crashes every older nft on
 the machine, and the helper container's version need not be the host's.
@@ -36,11 +37,13 @@ NEW_ONLY = "tcp flags & (syn | ack) == syn "
 """Matches the first packet of a connection. Dropping it blocks new connections but not established ones."""
 
 
-def cut_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, *, new_only: bool = False) -> str:
+def cut_pairs(
+    table: str, pairs: Iterable[AddressPair], timeout_s: float, family: str = "bridge", *, new_only: bool = False
+) -> str:
     """An nft script that drops packets from each pair's first address to its second; with ``new_only``, only SYNs."""
     return (
-        replace_table(table)
-        + f"""table bridge {table} {{
+        replace_table(table, family)
+        + f"""table {family} {table} {{
     set cut {{ typeof ip saddr . ip daddr; flags timeout; elements = {{ {pair_elements(pairs, timeout_s)} }} }}
     chain forward {{
         type filter hook forward priority {PRIORITY}; policy accept;
@@ -78,21 +81,20 @@ def reset_inside(table: str, arriving: Iterable[AddressPair], leaving: Iterable[
     return replace_table(table, "ip") + f"table ip {table} {{\n{''.join(sets)}{''.join(chains)}}}\n"
 
 
-def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
+def silence(table: str, addresses: Iterable[str], timeout_s: float, family: str = "bridge") -> str:
     """An nft script that drops all traffic from and to the addresses, ARP included, as if they had lost power.
 
     The input and output hooks are for the host itself, whose published ports and controller would else see a reset.
     """
-    rules = "\n".join(
-        f"        {match} @dark counter drop" for match in ("ip saddr", "ip daddr", "arp saddr ip", "arp daddr ip")
-    )
+    arp = ("arp saddr ip", "arp daddr ip") if family == "bridge" else ()  # the ip family does not see it
+    rules = "\n".join(f"        {match} @dark counter drop" for match in ("ip saddr", "ip daddr", *arp))
     chains = "\n".join(
         f"    chain {hook} {{\n        type filter hook {hook} priority {PRIORITY}; policy accept;\n{rules}\n    }}"
         for hook in ("forward", "input", "output")
     )
     return (
-        replace_table(table)
-        + f"""table bridge {table} {{
+        replace_table(table, family)
+        + f"""table {family} {table} {{
     set dark {{ typeof ip saddr; flags timeout; elements = {{ {address_elements(addresses, timeout_s)} }} }}
 {chains}
 }}
@@ -100,15 +102,16 @@ def silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
     )
 
 
-def renew_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float) -> str:
+def renew_pairs(table: str, pairs: Iterable[AddressPair], timeout_s: float, family: str = "bridge") -> str:
     """An nft script that restarts the timeout of cut links atomically, and restores those that have expired."""
-    return f"flush set bridge {table} cut\nadd element bridge {table} cut {{ {pair_elements(pairs, timeout_s)} }}\n"
+    elements = pair_elements(pairs, timeout_s)
+    return f"flush set {family} {table} cut\nadd element {family} {table} cut {{ {elements} }}\n"
 
 
-def renew_silence(table: str, addresses: Iterable[str], timeout_s: float) -> str:
+def renew_silence(table: str, addresses: Iterable[str], timeout_s: float, family: str = "bridge") -> str:
     """An nft script that restarts the timeout of blocked addresses atomically."""
     elements = address_elements(addresses, timeout_s)
-    return f"flush set bridge {table} dark\nadd element bridge {table} dark {{ {elements} }}\n"
+    return f"flush set {family} {table} dark\nadd element {family} {table} dark {{ {elements} }}\n"
 
 
 def replace_table(table: str, family: str = "bridge") -> str:

@@ -1,25 +1,33 @@
-"""A target file's resolved nodes: ``$XDG_STATE_HOME/blackstart/targets/<id>/targets.json``, beside the journal.
+"""Stores which containers or hosts a target file's nodes were resolved to, so that any process can find them.
 
-Containers are recorded by id, so one that later takes over a name or label is never touched.
+The record is ``$XDG_STATE_HOME/blackstart/targets/<id>/targets.json``, beside the fault journal.
+
+Containers are recorded by id, so one that later takes over a name or label is never touched. The exception is a replica
+of a Compose service, which its replacement stands for.
 """
 
 from __future__ import annotations
 
 import os
 import shutil
+from collections.abc import Hashable
 from pathlib import Path
 
 import msgspec
 
 from blackstart.machine import MachineNode
 from chaos.machines import state_dir
+from chaos.machines.docker.replicas import replica_of
 
 KIND = "targets"
 RECORD = "targets.json"
 
 
 class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """All nodes of one target file. ``engine`` is the URL of the Docker engine that has the containers."""
+    """The stored record of one target file's resolved nodes.
+
+    ``engine`` is the URL of the Docker engine that has the containers.
+    """
 
     schema: int = 1
     id: str
@@ -40,9 +48,17 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     def on_hosts(self) -> bool:
         return any(member.ssh for member in self.members)
 
-    def identity(self, node: MachineNode) -> str:
-        """A key that identifies a node across target files."""
-        return node.container or node.ssh or f"{self.machine} {node.name} {node.address}"
+    @property
+    def copy_id(self) -> str:
+        """The id of this user's private copy that all nodes belong to; empty if there is none."""
+        projects = {replica.project if replica else "" for replica in map(replica_of, self.members)}
+        project = projects.pop() if len(projects) == 1 else ""
+        return project if state_dir.is_id(project) and (state_dir.copies() / project).is_dir() else ""
+
+    def identities(self, node: MachineNode) -> set[Hashable]:
+        """The keys by which a node is recognised across target files."""
+        own = node.container or node.ssh or f"{self.machine} {node.name} {node.address}"
+        return set(filter(None, (own, replica_of(node))))
 
     def save(self) -> None:
         """Write the record durably to its state directory."""

@@ -15,6 +15,7 @@ from chaos.machines import record as records
 # By name, because importing docker or paramiko takes a second.
 BUILT_IN = {
     "containers": "chaos.machines.docker.machine:DockerMachine",
+    "copies": "chaos.machines.docker.private_copy:CopyMachine",
     "hosts": "chaos.machines.ssh.machine:SshMachine",
     "pods": "chaos.kubernetes.machine:Pods",
     "pods-with-agents": "chaos.kubernetes.machine:PodsWithAgents",
@@ -48,7 +49,7 @@ def connect(record: records.TargetRecord) -> Machine:
     elif record.on_hosts:
         made = own_machines()["hosts"](record)
     else:
-        made = own_machines()["containers"].connect(record)
+        made = own_machines()["copies" if record.copy_id else "containers"].connect(record)
     return made
 
 

@@ -34,6 +34,8 @@ def unsynced_lost(mark_bytes: int) -> Effect:
 
 
 class Remote(Linux):
+    """Base class of machines whose nodes are on other hosts, each with an agent."""
+
     staggers = False
 
     @abstractmethod

@@ -16,7 +16,10 @@ from chaos.machines.errors import RuntimeFailed
 
 
 class AgentSession(ABC):
-    """One connection to an agent. Any number of threads may wait for answers at once."""
+    """The base class of connections to the privileged agent on another host.
+
+    Any number of threads may wait for answers at once.
+    """
 
     lost: ClassVar[tuple[type[Exception], ...]] = (OSError,)
     """What the connection raises when it fails."""

@@ -43,6 +43,11 @@ def clusters() -> Path:
     return home() / "clusters"
 
 
+def copies() -> Path:
+    """The directory that holds one directory per private copy of a Compose project."""
+    return home() / "audits"
+
+
 @contextlib.contextmanager
 def lock() -> Iterator[None]:
     """Hold the blocking file lock for choosing a cluster id and address range. The kernel frees it if we die.

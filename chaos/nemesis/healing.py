@@ -28,7 +28,8 @@ def heal_entry(machine: Machine, journal: Journal, entry: JournalEntry) -> Heale
         try:
             faults()  # their modules define some undo operations
             steps = entry.undo["steps"] if "steps" in entry.undo else legacy_steps(entry)
-            effect = machine.revert(Lease(entry.id, entry.lease_s), steps, holders(journal, "process", but=entry.id))
+            struck = machine.as_of(entry.undo.get("instances", {}))
+            effect = struck.revert(Lease(entry.id, entry.lease_s), steps, holders(journal, "process", but=entry.id))
         except Exception as error:
             return Healed(entry, None, f"{type(error).__name__}: {error}")
         journal.remove(entry.id)

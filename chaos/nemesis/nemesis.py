@@ -34,6 +34,7 @@ from reports.rundir.clock import boot_s
 DAY_S = 86_400.0
 REVERT_WAIT_S = 5.0
 """A fault that begins when a conflicting one ends waits this long for it to be reverted."""
+NO_OVERRIDE = "No flag or setting overrides that."
 
 
 class FaultListener(Protocol):
@@ -86,6 +87,8 @@ class Nemesis:
         elif why := fault.refusal(simulated=False):
             raise FaultRefused(why)
         if missing := fault.missing(type(machine)):
+            if fault.restriction:
+                raise FaultRefused(f"{kind} {fault.restriction}", hint=NO_OVERRIDE)
             raise FaultRefused(
                 f"{kind} needs the capability {' and '.join(missing)}, which the machine '{machine.name}' lacks",
                 hint=machine.missing_hint or "'blackstart fault list' shows which faults work on which machines.",
@@ -169,6 +172,7 @@ class PreparedFault:
         self._nemesis, self._machine, self._journal = nemesis, nemesis.machine, nemesis.journal
         self._fault, self._lease = fault, lease
         self._processes = {node: self._machine.process(node) for node in spec.targets if node in self._machine.nodes}
+        self._instances = {node: instance for node in self._processes if (instance := self._machine.instance(node))}
         self._ends: Sequence[str] = spec.targets if fault.ends_process else ()
         self._change = fault.prepare(self._machine, spec, lease)
         if spec.cue is not None:
@@ -182,7 +186,9 @@ class PreparedFault:
     def entry(self) -> JournalEntry:
         """Build the fault's journal entry, with a lease that begins now."""
         # These are not fields of the entry, because the reaper of an older release would refuse the whole journal.
-        undo = {"steps": self._change.undo, "occupies": self._fault.occupies, "harm": self.spec.harm}
+        undo: dict[str, object] = {"steps": self._change.undo, "occupies": self._fault.occupies, "harm": self.spec.harm}
+        if self._instances:
+            undo["instances"] = self._instances
         return JournalEntry(
             id=self._lease.id,
             cluster=self._machine.id,
@@ -264,6 +270,10 @@ class PreparedFault:
             self._cut_again()
         return least_confirmed([effect, lasted])
 
+    def replaced(self) -> list[str]:
+        """The targets for which something else stands now."""
+        return [node for node, instance in self._instances.items() if self._machine.instance(node) != instance]
+
     def _cut_again(self) -> None:
         """Extend the active cuts to the nodes that have just returned, which had no address while they were down."""
         for other in list(self._nemesis.active.values()):
@@ -276,8 +286,12 @@ class PreparedFault:
             return None
         if self._journal is not None and not self._journal.path(self._lease.id).exists():
             early = Effect("not-confirmed", "another process reverted it early: the reaper, or 'blackstart fault heal'")
-            return None if self._fault.permanent or why_locked() else early
+            return early if self._fault.has_duration() and not why_locked() else None
+        if self.spec.may_be_repaired:
+            return None
         try:
+            if replaced := self.replaced():
+                return Effect("not-confirmed", f"{', '.join(replaced)} was replaced in the middle of the fault")
             before = self._processes if self._machine.external else {}
             restarted = [node for node, process in before.items() if self._machine.process(node) not in (None, process)]
             return self._fault.verify_end(self._machine, self.spec, self._lease, restarted)

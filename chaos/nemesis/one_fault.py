@@ -38,7 +38,7 @@ def one_action_playbook(
     if not select and kind != API_FAULT:
         raise InputError("--select is missing: name the targets", hint="Such as az=b.")
     action: dict[str, Any] = {"action": kind, "targets": WHO}
-    if not faults()[kind].permanent:
+    if faults()[kind].has_duration():
         action["for"] = lasting
     if (given := options_in(options, kind)) or kind == API_FAULT:  # an API fault has required options
         action["with"] = given
@@ -116,6 +116,12 @@ def by_hand(text: str) -> str:
     """Reword a blast-radius error for an ad hoc fault, which has no playbook."""
     text = text.replace("beyond the playbook's budget", "more than an ad hoc fault may break")
     return re.sub(r"safety\.budget\.\S+ is (\w+)", r"the limit is \1", text)
+
+
+def without_budget(text: str) -> str:
+    """Only what would break, of a blast-radius error. For a command that has no budget to speak of."""
+    reasons = re.sub(r"^refused: '[^']*' is [^:]*: ", "", text)
+    return re.sub(r"; (safety\.budget\.\S+ is \w+|the limit is \w+|there is no budget for that)", "", reasons)
 
 
 @contextmanager

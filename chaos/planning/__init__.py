@@ -1,0 +1,1 @@
+"""Turns a playbook into the plan of a run, and guards its blast radius."""

@@ -7,7 +7,7 @@ disk. No group may have two damaged replicas at once, because a repair needs an 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from blackstart.capabilities import Damage
@@ -16,9 +16,11 @@ from blackstart.nodes import ALL, Disturbance, GroupView, Hurt, NodeRef
 from chaos.playbook.model import Budget
 from reports.phrases import counted
 
+REPLICAS = 3
+
 
 class Impact(NamedTuple):
-    """The zones and groups that a disturbance affects."""
+    """The zones and replication groups that a set of faults affects, as the blast-radius guard computes them."""
 
     zones: tuple[str, ...]
     quorum_lost: tuple[str, ...]
@@ -44,6 +46,15 @@ def assess(disturbance: Disturbance, groups: Sequence[GroupView], nodes: Mapping
         if not any(can_lead(voter, group, up, disturbance, nodes) for voter in up):
             quorum_lost.append(group.group)
     return Impact(tuple(sorted(disturbance.zones)), tuple(quorum_lost), tuple(all_lost), tuple(hurt_twice))
+
+
+def unreported_groups(targets: Iterable[str], silent: Set[str], nodes: Mapping[str, NodeRef]) -> list[GroupView]:
+    """A stand-in for the groups of which no member reports, if silent targets may have such."""
+    roles = {nodes[target].role for target in targets if target in silent}
+    peers = sorted(name for name in silent if name in nodes and nodes[name].role in roles)
+    if len({nodes[name].az for name in peers}) < REPLICAS:
+        return []
+    return [GroupView(f"any that is only on {', '.join(peers)}", "", tuple(peers), None)]
 
 
 def can_lead(

@@ -19,9 +19,11 @@ from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import FaultAction, HumanAction, SeriesAction
 from chaos.playbook.model import Playbook, TargetSpec
 
+KEEP_OFF = ("power-off", "restart", "disk-lost")
+
 
 class RunPlan(NamedTuple):
-    """The schedule of a run."""
+    """The schedule of a game day: its seed, its nodes, and every playbook action with its times and targets."""
 
     title: str
     seed: int
@@ -123,7 +125,7 @@ def _is_limited_to_roles(fault: AnyFault, nodes: Sequence[NodeRef], *, late: boo
 
 def refuse_double_power_off(actions: Sequence[Planned]) -> None:
     """Raise :class:`InputError` if an action powers off or restarts a node that an earlier one still keeps off."""
-    offs = [action for action in actions if action.kind in ("power-off", "restart") and not action.optional]
+    offs = [action for action in actions if action.kind in KEEP_OFF and not action.optional]
     for i, first in enumerate(offs):
         for second in offs[i + 1 :]:
             both = sorted(set(first.targets) & set(second.targets))
@@ -173,11 +175,13 @@ def disturbance(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], 
 def harm_by(fault: AnyFault, targets: frozenset[str], pairs: frozenset[Pair], nodes: Sequence[NodeRef]) -> Disturbance:
     """What a fault on these targets and links counts as."""
     zones = frozenset(node.az for node in nodes if node.name in targets and node.az and node.role != CLIENT)
+    voteless = frozenset(Hurt(name, ALL, "log") for name in targets)
     return {
         "none": NOTHING,
         "cut": Disturbance(frozenset(), pairs, zones),
         "down": Disturbance(targets, frozenset(), zones),
-        "log-damaged": NOTHING._replace(hurt=frozenset(Hurt(name, ALL, "log") for name in targets)),
+        "log-damaged": NOTHING._replace(hurt=voteless),
+        "lost": Disturbance(targets, frozenset(), zones, voteless),
     }[fault.harm()]
 
 

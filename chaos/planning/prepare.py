@@ -21,9 +21,10 @@ from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
-from chaos.playbook.actions import held_until, moment_of
+from chaos.playbook.actions import LastingAction, OneOfAction, held_until, moment_of
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.probes import CANARY_ALARMS, outcomes
+from chaos.playbook.rehearsals import ON_A_COPY
 from reports.alerts.selector import is_of_canaries
 from reports.checkers.plug_ins import installed
 from reports.rundir.records import Promises
@@ -50,7 +51,7 @@ class Topology(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ExternalTarget:
-    """A summary of the system in a target file. See :mod:`chaos.systems.external`."""
+    """A summary of the system in a target file. See :mod:`chaos.systems`."""
 
     name: str
     client: str | None
@@ -89,6 +90,12 @@ class Prepared:
     """Reasons why the run could never be valid. If any, it does not start."""
     promises: Promises | None = None
     """What the target file promises."""
+    limits_s: tuple[float, ...] = ()
+    """The ``for`` of each fault of a drill, drawn or not."""
+    on_copy: bool = False
+    """Whether the system is a private copy of the user's."""
+    copy_options: Sequence[str] = ()
+    """Those with which ``blackstart run`` makes such a copy."""
 
     @property
     def has_shipped_topology(self) -> bool:
@@ -114,10 +121,15 @@ def planned(
         choose("checker plug-in", name, installed())
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
+    _check_undrawn(playbook, nodes, chosen)
+    limits_s = _limits_of(playbook)
     if isinstance(subject, ExternalTarget):
         playbook = unroll(playbook, nodes, chosen, subject.fault_space)
-    elif any(map(moment_of, playbook.method)):
+    elif any(map(moment_of, playbook.possible_actions)):
         raise InputError("'when' is for the system in a target file", hint="Give the action a time with 'at'.")
+    elif rehearsals := [action.action for action in playbook.method if action.action in ON_A_COPY]:
+        hint = "Add --targets and --compose. Blackstart's own database has 'restore' and 'deploy'."
+        raise InputError(f"'{rehearsals[0]}' is for a private copy of a Compose project", hint=hint)
     else:
         playbook = unroll(playbook, nodes, chosen)
     plan = make_plan(playbook, nodes, chosen)
@@ -126,8 +138,24 @@ def planned(
     checks_durability = has_history and playbook.verify.logical == "all"
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(
-        playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems
-    )
+        playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems,
+        limits_s=limits_s,
+    )  # fmt: skip
+
+
+def _limits_of(playbook: Playbook) -> tuple[float, ...]:
+    if not playbook.is_drill:
+        return ()
+    faults = (action for action in playbook.possible_actions if isinstance(action, LastingAction))
+    return tuple(fault.for_ for fault in faults if fault.for_ is not None)
+
+
+def _check_undrawn(playbook: Playbook, nodes: list[NodeRef], seed: int) -> None:
+    """Plan each fault of a ``one-of`` by itself, so that a mistake does not wait for the seed that draws it."""
+    for action in playbook.method:
+        for fault in action.faults if isinstance(action, OneOfAction) else ():
+            alone = playbook.model_copy(update={"method": [fault]})
+            static_warnings(make_plan(alone, nodes, seed), alone, nodes)
 
 
 def alarms_of(playbook: Playbook) -> list[str]:
@@ -151,7 +179,7 @@ def _named_in(playbook: Playbook) -> list[str]:
     named = [*(promise.name for promise in playbook.expect.alarms), *playbook.expect.quiet]
     named += [condition.alarm for condition in playbook.safety.stop_conditions if condition.alarm]
     named += [probe.alarm for probe in playbook.steady_state_hypothesis.probes if probe.alarm]
-    named += filter(None, map(held_until, playbook.method))
+    named += filter(None, map(held_until, playbook.possible_actions))
     return named
 
 

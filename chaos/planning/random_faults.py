@@ -15,7 +15,7 @@ from blackstart.errors import InputError
 from blackstart.nodes import GroupView, NodeRef, select
 from chaos.planning.guard import assess, over_budget
 from chaos.planning.plan import harm_by
-from chaos.playbook.actions import FAULT_ACTIONS, FaultAction, RandomFaultsAction
+from chaos.playbook.actions import FAULT_ACTIONS, FaultAction, RandomFaultsAction, RandomFaultsOptions
 from chaos.playbook.model import Budget, TargetSpec
 from chaos.playbook.moments import Moment
 from chaos.playbook.survivable import Survivable
@@ -29,10 +29,11 @@ MOMENT_S = 6.0
 AT_A_MOMENT, FOLLOWED_UP = 0.25, 0.4
 """The shares of faults that wait for a write or a log line, and of those whose aftermath gets a fault of its own."""
 LEADER_WEIGHT, NODE_WEIGHT, OTHER_WEIGHT = 4, 2, 1
+NO_MINORITY = "only a minority may lose its data, which takes a role with three nodes or more"
 
 
 class FaultSpace(NamedTuple):
-    """What a target file says about the schedules that may be drawn."""
+    """What a target file allows random fault schedules to draw from: survivable faults, roles with leaders, moments."""
 
     survives: Sequence[Survivable] = ()
     groups: Sequence[GroupView] = ()
@@ -42,7 +43,7 @@ class FaultSpace(NamedTuple):
 
 
 class Aim(NamedTuple):
-    """A target set, with the nodes that it could be."""
+    """A weighted choice of targets for a random fault, such as a leader, with the nodes that it could resolve to."""
 
     spec: TargetSpec
     example: Sequence[NodeRef]
@@ -58,6 +59,8 @@ class Aim(NamedTuple):
 
 
 class Drawn(NamedTuple):
+    """One fault of a random schedule: its kind, its targets, its start and its duration."""
+
     kind: Survivable
     aim: Aim
     at_s: float
@@ -88,7 +91,7 @@ class Drawn(NamedTuple):
         if when is not None:
             when = when.model_copy(update={"otherwise": "inject"})  # at another time, it still tests something
         timing = {"at": round(self.at_s, 1), "when": when, "patience": PATIENCE_S, "optional": True}
-        length = {} if self.kind.fault.permanent else {"for": round(self.for_s, 1)}
+        length = {"for": round(self.for_s, 1)} if self.kind.fault.has_duration() else {}
         return FAULT_ACTIONS[self.kind.action].model_validate(fields | timing | length | {"with": self.kind.with_})
 
 
@@ -97,7 +100,7 @@ def set_name(number: int) -> str:
 
 
 class Drawer:
-    """Draws faults for the ``members`` among a system's ``nodes``."""
+    """Draws a random schedule of faults for the ``members`` among a system's ``nodes``, within the blast radius."""
 
     def __init__(
         self, members: Sequence[NodeRef], nodes: Sequence[NodeRef], budget: Budget, space: FaultSpace, rng: Random
@@ -110,20 +113,35 @@ class Drawer:
 
     def schedule(self, action: RandomFaultsAction) -> list[Drawn]:
         """The faults in the order of their times. Raises :class:`InputError` if one could never be drawn."""
-        options, end_s = action.with_, action.at + action.for_
+        options = action.with_
         kinds = self._swarm(options.faults or self._space.survives)
+        losses = [kind for kind in kinds if kind.loses_data]
+        kinds = [kind for kind in kinds if not kind.loses_data]
+        drawn = self._overlapping(kinds, action) if kinds else []
+        if losses:
+            # Last and alone: until the node has caught up, a fault on any other leaves no majority that has the data.
+            at_s = max((fault.end_s for fault in drawn), default=action.at)
+            drawn.append(self._fault(losses, options, at_s, None))
+        return drawn
+
+    def _fault(
+        self, kinds: Sequence[Survivable], options: RandomFaultsOptions, at_s: float, when: Moment | None
+    ) -> Drawn:
+        kind = self._rng.choice(kinds)
+        aims = self.aims(kind)
+        (aim,) = self._rng.choices(aims, [aim.weight for aim in aims])
+        return Drawn(kind, aim, at_s, self._rng.uniform(options.shortest, options.longest), when)
+
+    def _overlapping(self, kinds: Sequence[Survivable], action: RandomFaultsAction) -> list[Drawn]:
+        options, end_s = action.with_, action.at + action.for_
         drawn: list[Drawn] = []
 
         def draw(at_s: float, when: Moment | None) -> bool:
             """Add a fault, unless there is no time left for it."""
-            kind = self._rng.choice(kinds)
-            aims = self.aims(kind)
-            (aim,) = self._rng.choices(aims, [aim.weight for aim in aims])
-            for_s = self._rng.uniform(options.shortest, options.longest)
-            fault = Drawn(kind, aim, at_s, for_s, when).after_rivals(drawn)
+            fault = self._fault(kinds, options, at_s, when).after_rivals(drawn)
             if drawn and fault.at_s + options.shortest > end_s:
                 return False
-            drawn.append(fault._replace(for_s=max(min(for_s, end_s - fault.at_s), 0.1)))
+            drawn.append(fault._replace(for_s=max(min(fault.for_s, end_s - fault.at_s), 0.1)))
             return True
 
         at_s = action.at
@@ -161,31 +179,37 @@ class Drawer:
         at_s, moment = self._rng.choice(choices)
         return at_s, moment.model_copy(update={"within": round(moment.within)})
 
-    def aims(self, kind: Survivable) -> list[Aim]:
-        """Some target sets that a fault may have within the budget. Raises :class:`InputError` if there is none."""
+    def aims(self, kind: Survivable, *, in_each_role: bool = False) -> list[Aim]:
+        """Some target sets that a fault may have within the budget. Raises :class:`InputError` if there is none.
+
+        They have one of the nodes without a leader, or with ``in_each_role`` one of each role.
+        """
         candidates = select(kind.select, self._members)
         if kind.fault.roles and any(node.role in kind.fault.roles for node in candidates):
             candidates = [node for node in candidates if node.role in kind.fault.roles]
         aims, objections = [], []
-        for aim in self._conceivable(candidates):
+        for aim in self._conceivable(candidates, in_each_role=in_each_role):
             if objection := self._objection(kind, aim):
                 objections.append(objection)
             else:
                 aims.append(aim)
         if not aims:
             why = objections[0] if objections else f"{', '.join(kind.select)} matches no node"
-            hint = "Leave it out, or change its 'select' or the budget."
+            hint = "Leave it out." if why == NO_MINORITY else "Leave it out, or change its 'select' or the budget."
             raise InputError(f"{kind.action} can never be drawn: {why}", hint=hint)
         return aims
 
-    def _conceivable(self, candidates: Sequence[NodeRef]) -> Iterator[Aim]:
+    def _conceivable(self, candidates: Sequence[NodeRef], *, in_each_role: bool) -> Iterator[Aim]:
         leaderless = list(candidates)
         for group in self._space.groups:
             voters = [node for node in candidates if node.name in group.voters]
             if len(voters) == len(group.voters):
                 leaderless = [node for node in leaderless if node not in voters]
                 yield from self._in_group(group.group, voters)
-        if leaderless:
+        if in_each_role:
+            for role in dict.fromkeys(node.role for node in leaderless):
+                yield _at([self._rng.choice([node for node in leaderless if node.role == role])], NODE_WEIGHT)
+        elif leaderless:
             yield _at([self._rng.choice(leaderless)], NODE_WEIGHT)
         zones = sorted({node.az for node in candidates})
         if 1 < len(zones) < len(candidates):
@@ -204,8 +228,14 @@ class Drawer:
         if len(voters) > 2:
             yield _at(self._rng.sample(voters, len(voters) // 2 + 1), OTHER_WEIGHT)
 
+    def _is_one_of_many(self, aim: Aim) -> bool:
+        peers = [node for node in self._nodes if node.role == aim.example[0].role]
+        return len(aim.example) == 1 and len(peers) > 2
+
     def _objection(self, kind: Survivable, aim: Aim) -> str:
         fault = kind.fault
+        if kind.loses_data and not self._is_one_of_many(aim):
+            return NO_MINORITY
         try:
             pairs = fault.pairs(aim.example, self._nodes, Random(0))
         except InputError as error:

@@ -1,4 +1,6 @@
-"""Actions that expand into many: rolling restarts, restart loops, random power-offs and faults. Pure.
+"""Expands a playbook's compound actions, called series, into single faults. Pure.
+
+The series are rolling restarts, restart loops, random power-offs and faults, and ``one-of``.
 
 Before planning, a series is unrolled into ordinary actions, each with its own name, target and times. The resolved
 playbook in the run directory lists them all, so a replay repeats them exactly.
@@ -17,6 +19,8 @@ from chaos.planning.targets import needs_live_cluster, resolve
 from chaos.playbook.actions import (
     FAULT_ACTIONS,
     Action,
+    FaultAction,
+    OneOfAction,
     RandomFaultsAction,
     RandomPowerOffAction,
     RandomPowerOffOptions,
@@ -109,6 +113,8 @@ def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int, space: Fault
                 method.append(drawn.as_action(place))
         elif isinstance(action, RestartLoopAction):
             method += crashes(action, number)
+        elif isinstance(action, OneOfAction):
+            method.append(drawn_from(action, random.Random(f"{seed}/one-of/{number}")))
         else:
             method.append(action)
     used = [made.targets for made in method if hasattr(made, "targets")]
@@ -116,6 +122,12 @@ def unroll(playbook: Playbook, nodes: Sequence[NodeRef], seed: int, space: Fault
     return playbook.model_copy(
         update={"method": method, "targets": {name: spec for name, spec in targets.items() if name in used}}
     )
+
+
+def drawn_from(action: OneOfAction, rng: random.Random) -> FaultAction:
+    fault = rng.choice(action.faults)
+    at = rng.uniform(action.at, action.latest or action.at) + fault.at
+    return fault.model_copy(update={"at": round(at, 1), "name": fault.name or action.name})
 
 
 def members_of(name: str, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> list[NodeRef]:

@@ -1,4 +1,4 @@
-"""Target sets: selectors over the nodes of a topology, and modes that narrow a selection. Pure.
+"""Resolves a playbook's target sets to nodes: selectors pick among a topology's, and modes narrow that. Pure.
 
 A selection is always in the order of node names, and a random mode draws from a generator seeded by the run's seed and
 the target set's name, so that one seed means one choice.
@@ -13,6 +13,10 @@ from collections.abc import Iterable, Sequence
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, GroupView, NodeRef, select
 from chaos.playbook.model import TargetSpec, parse_mode
+
+
+class NoLeader(InputError):
+    """Raised if a target set depends on who leads a group, and nobody does at the moment."""
 
 
 def needs_live_cluster(spec: TargetSpec) -> bool:
@@ -32,7 +36,13 @@ def resolve(
     """The nodes of target set ``name``. Raises :class:`InputError` for an empty set, unless ``on-empty`` allows it."""
     chosen = [node for node in select(spec.select, nodes) if clients_allowed or node.role != CLIENT]
     kind, argument = parse_mode(spec.mode)
+    is_leaderless = needs_live_cluster(spec) and any(
+        argument in (group.table, group.group) and group.leader is None for group in groups
+    )
     chosen = narrow(chosen, kind, argument, random.Random(f"{seed}/targets/{name}"), groups)
+    if not chosen and spec.on_empty == "fail" and is_leaderless:
+        hint = "Give the action 'patience' to wait for one."
+        raise NoLeader(f"target set '{name}' is empty, because {argument} has no leader", hint=hint)
     if not chosen and spec.on_empty == "fail":
         regions = f"regions {known(nodes, 'region')}, " if any("region=" in one for one in spec.select) else ""
         raise InputError(

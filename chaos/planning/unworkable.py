@@ -1,4 +1,6 @@
-"""Stop conditions that can never fire, probes that can never have data, and expectations that nothing measures.
+"""Finds the checks of a playbook that can never work.
+
+Those are stop conditions that can never fire, probes that can never have data, and expectations that nothing measures.
 
 A game day with one of these would pass without having been tested, so it ends as ``invalid`` before it starts.
 """
@@ -8,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from blackstart._shared.documents.units import format_duration
-from canaries.alarms import rules_for
-from canaries.plan import STEPS
+from canaries.alarms.evaluation import rules_for
+from canaries.dynamodb.plan import STEPS
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from chaos.actions import system_actions
 from chaos.planning.plan import RunPlan, patience_of
@@ -38,7 +40,8 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
     if expect.recovery.writes is not None and CHANGES.isdisjoint(profile_named(playbook.load.profile).weights):
         yield f"nothing measures expect.recovery.writes: the load profile {playbook.load.profile} does not write"
     # A resolved playbook has every default written out, which is no request to measure it.
-    if "data" in expect.model_fields_set != set(Expect.model_fields) and not checks_durability:
+    is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response"}
+    if "data" in expect.model_fields_set and not is_resolved and not checks_durability:
         yield (
             "nothing measures expect.data.lost: it needs 'verify.logical: all' and one region, and with a target file "
             "a client ('load: {client: FILE.py:CLASS}')"

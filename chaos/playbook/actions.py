@@ -25,8 +25,8 @@ from chaos.playbook.survivable import Survivable
 Patience = Annotated[
     Duration,
     Field(
-        description="how long it waits if it would exceed the budget; after that the run is aborted, and a "
-        "power-off left out"
+        description="how long it waits if it would exceed the budget, or has no leader to aim at; after that the run "
+        "is aborted, but a power-off without budget is left out"
     ),
 ]
 
@@ -50,19 +50,36 @@ class LastingAction(_Targeted):
         return value
 
 
+MITIGATED, NEW_LEADER = "mitigated", "new-leader"
+
+
 class HeldAction(LastingAction):
-    until: AlarmName | None = Field(default=None, description="it ends once this alarm or alert fires; 'for' at most")
+    until: Literal["new-leader"] | AlarmName | None = Field(
+        default=None,
+        description=f"it ends once this alarm or alert fires, once it is {MITIGATED}, or with {NEW_LEADER} once a node "
+        "leads in place of its targets; 'for' at most",
+    )
 
     @model_validator(mode="after")
     def has_a_limit(self) -> HeldAction:
         if self.until is not None and self.for_ is None:
-            raise ValueError("'until' needs 'for': how long the fault may last if the alert does not fire")
+            raise ValueError("'until' needs 'for': how long the fault may last at most")
         return self
 
 
 def held_until(action: object) -> str:
-    """The alarm that ends an action's fault; empty if only time does."""
-    return (action.until or "") if isinstance(action, HeldAction) else ""
+    """The alarm that ends an action's fault; empty if none does."""
+    if not isinstance(action, HeldAction) or action.until in (MITIGATED, NEW_LEADER):
+        return ""
+    return action.until or ""
+
+
+def lasts_until_new_leader(action: object) -> bool:
+    return isinstance(action, HeldAction) and action.until == NEW_LEADER
+
+
+def lasts_until_mitigated(action: object) -> bool:
+    return isinstance(action, HeldAction) and action.until == MITIGATED
 
 
 class FaultAction(_Targeted):
@@ -96,7 +113,7 @@ def action_of(fault: type[AnyFault]) -> type[FaultAction]:
     if fault.name in get_args(RollingFault):
         about = "waits until no fault is active, all groups have their voters, and earlier ones are over"
         fields["alone"] = (bool, Field(default=False, description=about))
-    bases: Any = FaultAction if fault.permanent else (FaultAction, HeldAction)
+    bases: Any = (FaultAction, HeldAction) if fault.has_duration() else FaultAction
     model: type[FaultAction] = create_model(f"{fault.__name__}Action", __base__=bases, __doc__=fault.about(), **fields)
     return model
 
@@ -199,6 +216,36 @@ class RandomFaultsAction(LastingAction):
     with_: RandomFaultsOptions = RandomFaultsOptions()
 
 
+if TYPE_CHECKING:
+    AnyFaultAction = FaultAction
+else:
+    AnyFaultAction = reduce(operator.or_, FAULT_ACTIONS.values())
+
+
+class OneOfAction(BaseAction):
+    """The seed draws one of several faults, and a time from ``at`` to ``latest``."""
+
+    action: Literal["one-of"]
+    latest: Duration | None = Field(default=None, description="the latest time that may be drawn; by default, 'at'")
+    faults: list[Annotated[AnyFaultAction, Field(discriminator="action")]] = Field(
+        min_length=1, max_length=50, description="actions that inject a fault; their 'at' counts from the drawn time"
+    )
+
+    @model_validator(mode="after")
+    def some_range(self) -> OneOfAction:
+        if self.latest is not None and self.latest < self.at:
+            raise ValueError("'latest' must not be before 'at'")
+        if any(isinstance(fault, LastingAction) and fault.for_ is None for fault in self.faults):
+            raise ValueError("each of its faults needs 'for'")
+        return self
+
+    @property
+    def for_(self) -> float:
+        """From ``at`` until the longest fault is over, if it is drawn at the latest time."""
+        longest_s = max(fault.at + getattr(fault, "for_", 0.0) for fault in self.faults)
+        return (self.latest or self.at) - self.at + longest_s
+
+
 class HumanAction(BaseAction):
     """Asks a person at the terminal; skipped with --no-human."""
 
@@ -207,8 +254,8 @@ class HumanAction(BaseAction):
     timeout: Duration = Field(default=120.0, description="without an answer the run then goes on")
 
 
-SeriesAction = RestartLoopAction | RollingRestartAction | RandomPowerOffAction | RandomFaultsAction
-"""Actions that expand into many: see :mod:`chaos.planning.series`."""
+SeriesAction = RestartLoopAction | RollingRestartAction | RandomPowerOffAction | RandomFaultsAction | OneOfAction
+"""Actions that are unrolled into others: see :mod:`chaos.planning.series`."""
 SERIES = {
     "restart-loop": (RestartLoopAction, "crash"),
     "rolling-restart": (RollingRestartAction, "restart"),

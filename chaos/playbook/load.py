@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
@@ -15,7 +16,7 @@ from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
 from chaos.actions import system_actions
 from chaos.errors import FileProblems
-from chaos.playbook.actions import ACTIONS, LastingAction, held_until
+from chaos.playbook.actions import ACTIONS, HumanAction, LastingAction, held_until, lasts_until_mitigated
 from chaos.playbook.model import Playbook, parse_mode
 from reports.alerts.selector import is_of_canaries
 
@@ -49,6 +50,7 @@ KIND = DocumentKind(
 )
 
 
+Place = tuple[str | int, ...]
 SelectorCheck = Callable[[Path, Variables | None, Document], list[str]]
 """Reports the selectors that match no node, given a playbook's directory, variables and content."""
 
@@ -102,18 +104,26 @@ def unknown_targets(document: Document) -> list[str]:
         return []
     problems: list[str] = []
     used: list[str] = []
-    for index, action in enumerate(method):
-        name = action.get("targets") if isinstance(action, dict) else None
+    for place, action in _written_actions(method, ("method",)):
+        name = action.get("targets")
         if not isinstance(name, str):
             continue
         used.append(name)
         if name not in targets:
-            where = document.where(("method", index, "targets"))
+            where = document.where((*place, "targets"))
             problems.append(f"{where}: no target set named '{name}'{suggest(name, list(targets))}")
     for name in targets:
         if name not in used and ("targets", name) not in document.aliased:
             problems.append(f"line {document.line_of(('targets', name))}: targets.{name}: is used by no action")
     return problems
+
+
+def _written_actions(actions: object, place: Place) -> Iterator[tuple[Place, dict[str, Any]]]:
+    """Each action with its place in the document, also the faults of a ``one-of``."""
+    for index, action in enumerate(actions if isinstance(actions, list) else ()):
+        if isinstance(action, dict):
+            yield (*place, index), action
+            yield from _written_actions(action.get("faults"), (*place, index, "faults"))
 
 
 def cross_checks(playbook: Playbook, document: Document) -> list[str]:
@@ -131,6 +141,7 @@ def cross_checks(playbook: Playbook, document: Document) -> list[str]:
         where = f"line {document.line_of(('safety', 'max-duration'))}: safety.max-duration"
         problems.append(f"{where}: the method lasts {format_duration(playbook.method_end)}, which is longer")
     problems += alarm_problems(playbook, document) + probe_problems(playbook, document)
+    problems += drill_problems(playbook, document)
     for action_type in system_actions().values():
         problems += action_type.problems(playbook, document)
     for name, spec in playbook.targets.items():
@@ -141,6 +152,23 @@ def cross_checks(playbook: Playbook, document: Document) -> list[str]:
         if kind == "percent" and not 1 <= int(argument) <= 100:
             problems.append(f"{where}: {spec.mode} is not between 1 and 100")
     return problems
+
+
+def drill_problems(playbook: Playbook, document: Document) -> Iterator[str]:
+    if not playbook.is_drill:
+        for place, value in ((("drill",), playbook.drill), (("expect", "response"), playbook.expect.response)):
+            if value is not None:
+                yield f"{document.where(place)}: it is for a drill: give the fault 'until: mitigated'"
+        return
+    where = document.where(("method",))
+    faults = [action for action in playbook.possible_actions if not isinstance(action, HumanAction)]
+    # The end of a second fault would look like the players' work.
+    if sum(not isinstance(action, HumanAction) for action in playbook.method) > 1:
+        yield f"{where}: a drill has one fault, or a 'one-of' that draws it"
+    elif not all(map(lasts_until_mitigated, faults)):
+        yield f"{where}: in a drill, each fault of the 'one-of' needs 'until: mitigated'"
+    elif min(getattr(fault, "for_", 0.0) for fault in faults) <= (well_for_s := playbook.drill_settings.well_for):
+        yield f"{where}: 'for' must be longer than drill.well-for ({format_duration(well_for_s)})"
 
 
 def probe_problems(playbook: Playbook, document: Document) -> list[str]:

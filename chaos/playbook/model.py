@@ -18,12 +18,12 @@ from pydantic import (
 
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN, TABLE, Duration, Selectors, TableName, or_name
-from chaos.playbook.actions import (
-    Action,
-)
+from chaos.playbook.actions import Action, OneOfAction, lasts_until_mitigated
 from chaos.playbook.capacity import Provisioned, TableSpec, ThrottlePromise
+from chaos.playbook.drill import DrillSpec, ResponsePromises
 from chaos.playbook.probes import AlarmName, Hypothesis, StopCondition
 from loadgen.profiles import PROFILES
+from reports.figures import FIGURES_BY_KEY, PLACEHOLDER
 
 MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|(leader|follower)-of\([A-Za-z0-9_.:-]+\))$"
 
@@ -212,6 +212,7 @@ class Expect(Strict):
     )
     quiet: list[AlarmName] = Field(default=[], description="alarms that must not fire at any time")
     throttled: list[ThrottlePromise] = Field(default=[])
+    response: ResponsePromises | None = None
 
 
 class Rollbacks(Strict):
@@ -221,7 +222,7 @@ class Rollbacks(Strict):
 
 
 class Verify(Strict):
-    """Checks at the end of a run. The verdict lists those skipped."""
+    """The choice of the checks that are made at the end of a run. The verdict lists those that are skipped."""
 
     logical: Literal["all", "none"] = Field(default="all", description="the clients' histories")
     scrub: Literal["full", "none"] = Field(
@@ -233,14 +234,34 @@ class Verify(Strict):
     dependencies: Literal["all", "none"] = Field(
         default="none", description="that MemDS does constant work, and warm routers outlive the services they use"
     )
+    lesson: Literal["caches", "admission", "log-replicas", "latency", "checksums"] | None = Field(
+        default=None, description="the lesson of DynamoDB that the run must show; it gives the headline and the chart"
+    )
     checks: list[str] = Field(default=[], description="installed checker plug-ins to run as well, by name")
 
 
 class ReportSpec(Strict):
-    """How long a run goes without faults at its start and end, as a baseline for the report."""
+    """How long a run goes without faults at its start and end, as a baseline, and how its report opens."""
 
     before: Duration = Field(default=10.0, description="quiet running before the first fault")
     after: Duration = Field(default=20.0, description="and after the last heal")
+    headline: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=120,
+        description="of the report, if the run passes; with measured figures, such as {availability} or {p99_ms}",
+    )
+    chart: Literal["operations", "availability", "latency"] | None = Field(
+        default=None, description="the report's first chart: that figure of the load, second by second"
+    )
+
+    @field_validator("headline")
+    @classmethod
+    def known_figures(cls, value: str | None) -> str | None:
+        for key in PLACEHOLDER.findall(value or ""):
+            if key not in FIGURES_BY_KEY:
+                raise ValueError(f"there is no figure '{key}'; there are {', '.join(FIGURES_BY_KEY)}")
+        return value
 
 
 class Playbook(Strict):
@@ -261,10 +282,31 @@ class Playbook(Strict):
     targets: dict[Annotated[str, Field(pattern=NAME_PATTERN)], TargetSpec] = Field(default={})
     safety: Safety = Safety()
     method: list[Action] = Field(min_length=1)
+    drill: DrillSpec | None = None
     expect: Expect = Expect()
     rollbacks: Rollbacks = Rollbacks()
     verify: Verify = Verify()
     report: ReportSpec = ReportSpec()
+
+    @property
+    def possible_actions(self) -> list[Action]:
+        """The method, with all faults of a ``one-of`` in its place."""
+        actions: list[Action] = []
+        for action in self.method:
+            actions += action.faults if isinstance(action, OneOfAction) else [action]
+        return actions
+
+    @property
+    def is_drill(self) -> bool:
+        return any(map(lasts_until_mitigated, self.possible_actions))
+
+    @property
+    def drill_settings(self) -> DrillSpec:
+        return self.drill or DrillSpec()
+
+    @property
+    def is_hidden(self) -> bool:
+        return self.is_drill and self.drill_settings.hidden
 
     @property
     def method_end(self) -> float:

@@ -1,4 +1,4 @@
-"""The moments at which an action can strike, instead of at a fixed time."""
+"""The model of a moment: an event or a log line that triggers a playbook action, instead of a fixed time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ IN_WORDS = {
 
 
 class Moment(Strict):
-    """What an action waits for, from its time on."""
+    """The event or log line that an action waits for, from its time on."""
 
     event: Event | None = Field(
         default=None, description="; ".join(f"{event}: {words}" for event, words in IN_WORDS.items())

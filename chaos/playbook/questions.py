@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, field_validator, model_validator
 
+from blackstart._shared.web.tls_settings import TlsSection
 from blackstart.options import Strict
 from chaos.faults.fields import Duration, Exact, Regex
 
@@ -52,6 +53,7 @@ class Question(Strict):
     body: Regex | None = Field(default=None, description="a regular expression to be found in the answer or output")
     timeout: Duration | None = Field(default=None, description="a slower response fails; 2s if absent")
     authorization_file: str | None = Field(default=None, description="a file with the Authorization header's value")
+    tls: TlsSection = None
 
     def ways(self) -> dict[str, object]:
         """The probe's mutually exclusive fields by name; exactly one must be set."""
@@ -70,6 +72,8 @@ class Question(Strict):
             raise ValueError(f"give exactly one of {', '.join(self.ways())}")
         if (self.status is not None or self.body is not None) and not (self.http or self.command):
             raise ValueError("'status' and 'body' belong to 'http' and 'command'")
+        if self.tls is not None and not str(self.http).startswith("https:"):
+            raise ValueError("'tls' belongs to an https URL")
         return self
 
     @property

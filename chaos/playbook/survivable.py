@@ -1,4 +1,4 @@
-"""The faults that random schedules may draw."""
+"""The model of a fault that a system promises to survive, and that random fault schedules may therefore draw."""
 
 from __future__ import annotations
 
@@ -22,7 +22,13 @@ class Survivable(Strict):
     @model_validator(mode="before")
     @classmethod
     def by_name(cls, value: Any) -> Any:
-        return {"action": value} if isinstance(value, str) else value
+        if isinstance(value, str):
+            return {"action": value}
+        if isinstance(value, dict) and isinstance(name := value.get("action"), str) and name in faults():
+            misplaced = sorted(value.keys() & faults()[name].takes.model_fields.keys())
+            if misplaced:
+                raise ValueError(f"{name}: an option belongs under 'with', as in with: {{{misplaced[0]}: ...}}")
+        return value
 
     @field_validator("action")
     @classmethod
@@ -44,3 +50,8 @@ class Survivable(Strict):
     @property
     def fault(self) -> AnyFault:
         return faults()[self.action](self.with_)
+
+    @property
+    def loses_data(self) -> bool:
+        """Whether its targets return without data that they had synced."""
+        return self.fault.harm() == "lost"

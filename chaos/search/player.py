@@ -1,4 +1,4 @@
-"""Plays one playbook after the other, each on a system that starts afresh if it can."""
+"""Plays one playbook after the other, by default each on a system that starts afresh if it can."""
 
 from __future__ import annotations
 
@@ -8,16 +8,19 @@ from random import Random
 from typing import NamedTuple
 
 from blackstart.errors import Deviation, Interrupted
+from chaos.engine.environment import Environment
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import Prepared
 from chaos.planning.timing import shifted
-from chaos.systems.environment import Environment
+from chaos.search.schedules import schedule_of
 from reports.run_claims import OF_THE_PLATFORM
 from reports.rundir import RunDir, Verdict
 
 
 class Play(NamedTuple):
+    """One finished execution of a playbook: its plan, its run directory and its verdict."""
+
     prepared: Prepared
     run: RunDir
     verdict: Verdict
@@ -37,7 +40,10 @@ class Play(NamedTuple):
 
 
 class Player:
-    """``values`` are those of ``--set``. ``is_used`` says that the system has been played on already."""
+    """Plays playbooks one after the other in one environment.
+
+    ``values`` are those of ``--set``. ``is_used`` says that the system has been played on already.
+    """
 
     def __init__(
         self, environment: Environment, options: RunOptions, values: Sequence[str] = (), *, is_used: bool = False
@@ -47,6 +53,14 @@ class Player:
         self._options = options
         self._is_used = is_used
         self._interruption: Interrupted | None = None
+        self.age = 0
+        """The plays since the system has started afresh."""
+
+    def go_on_after(self, play: Play) -> None:
+        """Leave a private copy as a play has left it, if that has passed and has damaged nothing for good."""
+        is_damaged = any(strike.action.fault.permanent for strike in schedule_of(play.prepared.playbook))
+        if play.prepared.on_copy and play.has_passed and not is_damaged:
+            self._is_used = False
 
     def prepare(self, playbook: str, seed: int | None) -> Prepared:
         """Plan the next play. It holds only until the one after it is planned."""
@@ -54,13 +68,14 @@ class Player:
             raise self._interruption
         if self._is_used:
             self.environment.start_afresh()
-            self._is_used = False
+            self._is_used, self.age = False, 0
         return self.environment.prepare(playbook, seed, self.values)
 
     def play(self, prepared: Prepared) -> Play:
         """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it. If the play was over by
         then and has shown a violation, that is returned, and the next play raises."""
         self._is_used = True
+        self.age += 1
         stop = StopRequest()
         with signals(stop, at_once=True):
             game = self.environment.game_day(prepared, self._options, stop, _ignore, _ignore)

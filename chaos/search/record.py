@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,32 +10,55 @@ import msgspec
 
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef, select
-from chaos.playbook import TargetSpec
 from chaos.playbook.model import parse_mode
 from chaos.search.player import Play
 from chaos.search.result import Coverage, Result, struck
-from chaos.search.schedules import schedule_of
+from chaos.search.schedules import Strike, schedule_of, variant_of
 from reports.rundir import Event, read_events
 
 RECORD = "search.json"
 SCHEMA = 1
+MOMENT_LASTS_S = 1.5
+"""A fault that had to wait longer for its target has missed its moment."""
 
 
 def coverage_of(play: Play) -> Coverage:
     events, _ = read_events(play.run.events)
-    coverage = Coverage(schedules=1, operations=play.verdict.load.operations, elections=_elections(events))
-    at_their_moment = {event.get("moment_of") for event in events}
-    effects = {fault.name: fault.effect for fault in play.verdict.faults}
+    load = play.verdict.load
+    coverage = Coverage(
+        schedules=1,
+        elections=_elections(events),
+        operations=load.operations,
+        acknowledged_writes=load.acknowledged_writes,
+        answered_reads=max(0, load.operations - load.failed - load.unknown - load.acknowledged_writes),
+    )
+    moments_s = {event["moment_of"]: event["t"] for event in events if "moment_of" in event}
+    faults = {fault.name: fault for fault in play.verdict.faults}
     for action, targets in schedule_of(play.prepared.playbook):
-        what = _struck(targets, play.prepared.plan.nodes)
-        if effects.get(action.name) != "confirmed":
+        what, fault = aim_in_words(Strike(action, targets), play.prepared.plan.nodes), faults.get(action.name)
+        if fault is None or fault.effect != "confirmed" or fault.injected_s is None:
             coverage.count_missed(action.action, what)
             continue
         moment = None
-        if action.when is not None and action.name in at_their_moment:
+        if action.when is not None and fault.injected_s <= moments_s.get(action.name, -math.inf) + MOMENT_LASTS_S:
             moment = action.when.event or "log line"
         coverage.count_fault(action.action, what, moment)
     return coverage
+
+
+def failover_of(play: Play) -> float | None:
+    """From a play's first fault until another node led, while the fault lasted."""
+    events, _ = read_events(play.run.events)
+    fault = play.verdict.faults[0]
+    began_s, ended_s = fault.injected_s or 0.0, fault.healed_s or math.inf
+    for event in events:
+        if (
+            event["event"] == "leader"
+            and began_s < event["t"] < ended_s
+            and event["node"] not in (None, *fault.targets)
+        ):
+            return round(float(event["t"]) - began_s, 1)
+    return None
 
 
 def _elections(events: Sequence[Event]) -> int:
@@ -48,19 +72,26 @@ def _elections(events: Sequence[Event]) -> int:
     return changes
 
 
-def _struck(targets: TargetSpec, nodes: Sequence[NodeRef]) -> str:
-    mode, role = parse_mode(targets.mode)
-    if role:
-        return f"{mode.replace('-', ' ')} {role}"
-    return struck(select(targets.select, nodes), nodes)
+def aim_in_words(strike: Strike, nodes: Sequence[NodeRef]) -> str:
+    mode, role = parse_mode(strike.targets.mode)
+    aim = f"{mode.replace('-', ' ')} {role}" if role else struck(select(strike.targets.select, nodes), nodes)
+    return aim + variant_of(strike.action)
 
 
 class Record(Result, kw_only=True):
+    """The content of ``search.json``: a search's result, and the state from which the search can go on."""
+
     schema: int = SCHEMA
     targets_digest: str
     seed: int
     drawn: int = 0
     """The next schedule has the seed ``seed + drawn``."""
+    toured: int = 0
+    """How many pairs of a kind of fault and an aim have had their schedule."""
+    played_on: str = ""
+    """A private copy or the running system, in words."""
+    command: str = ""
+    """It plays the violation's playbook again."""
 
     def write(self, directory: Path) -> None:
         aside = directory / f".{RECORD}"

@@ -13,7 +13,10 @@ from reports.phrases import counted, listed, span
 
 
 class Coverage(msgspec.Struct, kw_only=True):
-    """Of the plays that passed or failed. A fault counts only if its effect was confirmed."""
+    """Counts of the faults and operations in a search's plays that passed or failed.
+
+    A fault counts only if its effect was confirmed.
+    """
 
     schedules: int = 0
     faults: dict[str, dict[str, int]] = {}
@@ -25,6 +28,15 @@ class Coverage(msgspec.Struct, kw_only=True):
     moments: dict[str, int] = {}
     elections: int = 0
     operations: int = 0
+    """Those that were sent."""
+    acknowledged_writes: int = 0
+    answered_reads: int = 0
+
+    def traffic(self) -> list[str]:
+        """What the clients have achieved. The simulator and earlier releases count only what was sent."""
+        counts = {"acknowledged write": self.acknowledged_writes, "answered read": self.answered_reads}
+        achieved = [counted(count, noun) for noun, count in counts.items() if count]
+        return achieved or [counted(self.operations, "operation")]
 
     def count_fault(self, kind: str, what: str, moment: str | None) -> None:
         _add(self.faults.setdefault(kind, {}), {what: 1})
@@ -45,6 +57,8 @@ class Coverage(msgspec.Struct, kw_only=True):
         self.left_out += other.left_out
         self.elections += other.elections
         self.operations += other.operations
+        self.acknowledged_writes += other.acknowledged_writes
+        self.answered_reads += other.answered_reads
         _add(self.moments, other.moments)
         for kind, counts in other.faults.items():
             _add(self.faults.setdefault(kind, {}), counts)
@@ -82,12 +96,14 @@ class Inconclusive(msgspec.Struct, kw_only=True):
 
 
 class Violation(msgspec.Struct, kw_only=True):
+    """A claim that a search has refuted, with the smallest playbook that shows it and the state of its shrinking."""
+
     kind: str
     """The id of the refuted claim, such as ``durability``."""
     seed: int
     why: str
     first_why: str = ""
-    """What the random schedule has shown. ``why`` follows the shrinking."""
+    """What the first schedule has shown. ``why`` follows the shrinking."""
     first_run: str = ""
     first_faults: int = 0
     playbook: str = ""
@@ -99,13 +115,32 @@ class Violation(msgspec.Struct, kw_only=True):
     failed: int = 0
     """Of the plays after the shrinking."""
     is_finished: bool = False
+    age: int = 0
+    """How many schedules the copy had been through before the one that failed."""
+    recurs: bool | None = None
+    """On a fresh copy. None until that is known."""
+    shrinking_plays: int = 0
+    shrinking_s: float = 0.0
+    in_vain: list[str] = []
+    """The digests of the candidates that have passed."""
+
+    def why_it_stays(self) -> str:
+        """Empty unless it has not recurred."""
+        if self.recurs is not False:
+            return ""
+        if not self.age:
+            return "it has not recurred, so it is rare"
+        aged = f"it showed on a copy that had been through {counted(self.age, 'schedule')}"
+        return f"{aged}, and not on a fresh one, so it is rare or needs that age"
 
     def lines(self, command: str, why_not_shrunk: str = "") -> Iterator[str]:
         """What people read about it. ``command`` plays it again."""
-        if why_not_shrunk:
+        if why_not_shrunk := why_not_shrunk or self.why_it_stays():
             yield f"not shrunk: {why_not_shrunk}. The schedule:"
         elif self.playbook and not self.is_finished:
-            yield f"shrinking was interrupted at {len(self.faults)} of {counted(self.first_faults, 'fault')}:"
+            yield f"shrinking was interrupted; the smallest playbook so far has {counted(len(self.faults), 'fault')}:"
+        elif self.first_faults == len(self.faults):
+            yield f"the smallest playbook has {counted(len(self.faults), 'fault')}:"
         else:
             yield f"shrunk from {self.first_faults} to {counted(len(self.faults), 'fault')}:"
         yield from (f"  {fault}" for fault in self.faults)
@@ -116,17 +151,25 @@ class Violation(msgspec.Struct, kw_only=True):
 
 
 class Result(msgspec.Struct, kw_only=True):
+    """The result of a search: its verdict, its coverage and its violations."""
+
     verdict: Word = "interrupted"
     why: str = ""
     seconds: float = 0.0
     coverage: Coverage = msgspec.field(default_factory=Coverage)
     inconclusive: list[Inconclusive] = []
     violation: Violation | None = None
+    others: list[Violation] = []
+    """Those that ``violation`` has taken the place of, or that its shrinking came across. They may be other bugs."""
+    undrawn: list[str] = []
+    """Each kind of fault with each aim that no schedule has had yet."""
+    failovers_s: dict[str, float | None] = {}
+    """By role, how long it took until another node led; None if none did."""
     claims: list[Claim] = []
 
     def conclude(self, survives: Sequence[str], stop: Stop | None, known: Sequence[Claim] = ()) -> None:
         """Decide the verdict. Each fault in ``survives`` must have been played; ``known`` claims are added."""
-        setting = f"in {counted(self.coverage.schedules, 'random schedule')}"
+        setting = f"in {counted(self.coverage.schedules, 'schedule')}"
         is_stopped = stop is not None
         claims = [*self._claims(survives, is_stopped), *(replace(claim, stopped=is_stopped) for claim in known)]
         decision = decide(claims, "The system", setting, stop=stop)
@@ -141,7 +184,7 @@ class Result(msgspec.Struct, kw_only=True):
             why = f"{counted(len(self.inconclusive), 'play')} proved nothing: {self.inconclusive[0].why}"
             yield Claim("plays", "untested", why)
         if coverage.schedules:
-            met = listed([counted(coverage.fault_count, "fault"), counted(coverage.operations, "operation")])
+            met = listed([counted(coverage.fault_count, "fault"), *coverage.traffic()])
             yield Claim("promises", "held", f"it kept its promises through {met}", coverage.fault_count)
         for kind in dict.fromkeys(survives):
             if kind not in coverage.faults:
@@ -155,7 +198,7 @@ class Result(msgspec.Struct, kw_only=True):
         """The verdict's sentence, and what was covered."""
         coverage = self.coverage
         yield self.why
-        seen = f"{counted(coverage.operations, 'operation')} judged, {counted(coverage.elections, 'election')} seen"
+        seen = f"{listed(coverage.traffic())} judged, {counted(coverage.elections, 'election')} seen"
         yield f"{counted(coverage.schedules, 'schedule')} in {span(self.seconds)}, {seen}"
         for kind, counts in sorted(coverage.faults.items()):
             yield f"{kind}: {_tally(counts)}"
@@ -165,8 +208,17 @@ class Result(msgspec.Struct, kw_only=True):
             yield f"{counted(coverage.left_out, 'fault')} left out, for want of room, a target or a moment"
         for kind, counts in sorted(coverage.missed.items()):
             yield f"  {kind}: {_tally(counts)}"
+        yield from self.remarks()
         for play in self.inconclusive:
             yield f"proved nothing: {play.run}: {play.why}"
+
+    def remarks(self) -> Iterator[str]:
+        for role, seconds in self.failovers_s.items():
+            yield f"failover of {role}: {'none' if seconds is None else f'{seconds:g} s'}"
+        if self.undrawn and self.violation is None:
+            yield f"never drawn: {'; '.join(self.undrawn)}"
+        for other in self.others:
+            yield f"also, perhaps by another bug: {other.why} ({other.playbook})"
 
 
 def _tally(counts: Mapping[str, int]) -> str:

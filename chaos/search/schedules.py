@@ -1,4 +1,4 @@
-"""The playbooks of a search. Pure."""
+"""Generates the playbooks that a search plays, each from a schedule: a list of timed faults. Pure."""
 
 from __future__ import annotations
 
@@ -7,14 +7,19 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from blackstart._shared.documents.units import format_duration
 from chaos.engine.records import written
 from chaos.playbook import Playbook, TargetSpec
-from chaos.playbook.actions import FaultAction
+from chaos.playbook.actions import FaultAction, lasts_until_new_leader
 from chaos.playbook.model import Budget
-from chaos.systems.external.exploring import Exploring
-from chaos.systems.external.file import OwnLoad
+from chaos.systems.exploring import Exploring
+from chaos.systems.file import OwnLoad
 
-METHOD_S, BEFORE_S, AFTER_S, RECOVERY_S = 20.0, 3.0, 3.0, 60.0
+BEFORE_S, AFTER_S, RECOVERY_S = 3.0, 3.0, 60.0
+BURSTS, BURST_S, LONGEST_S = 2, 12.0, 8.0
+"""Random faults overlap, so they come in bursts."""
+REST_S = 4.0
+"""Without a fault, for the clients to get answers."""
 SETTLE_S = 20.0
 """The load's users all connect at its start, which may keep it from being steady at first."""
 IDLE_S = 3.0
@@ -27,7 +32,7 @@ Document = dict[str, Any]
 
 
 class Strike(NamedTuple):
-    """A fault of a schedule, with its target set."""
+    """One timed fault in a search's schedule, with the set of nodes that it is aimed at."""
 
     action: FaultAction
     targets: TargetSpec
@@ -41,8 +46,11 @@ class Strike(NamedTuple):
 
     def in_words(self) -> str:
         nodes = ", ".join(selector.removeprefix("node=") for selector in self.targets.select)
-        words = f"{self.action.action} of {nodes if self.targets.mode == 'all' else self.targets.mode}"
-        if self.for_s:
+        aim = nodes if self.targets.mode == "all" else self.targets.mode
+        words = f"{self.action.action}{variant_of(self.action)} of {aim}"
+        if lasts_until_new_leader(self.action):
+            words += " until another node leads"
+        elif self.for_s:
             words += f" for {self.for_s:g} s"
         if self.action.when is not None:
             words += f" when {self.action.when.in_words()}"
@@ -50,6 +58,23 @@ class Strike(NamedTuple):
 
 
 Schedule = Sequence[Strike]
+
+
+def in_words(schedule: Schedule) -> str:
+    return "; ".join(strike.in_words() for strike in schedule)
+
+
+def variant_of(action: FaultAction) -> str:
+    """The options that tell faults of one kind apart, unless they have their defaults: `` (inbound)``."""
+    options = action.with_.model_dump(include={"cut", "direction", "by", "older"}, exclude_defaults=True)
+    words = [_option_in_words(name, value) for name, value in options.items()]
+    return f" ({', '.join(words)})" if words else ""
+
+
+def _option_in_words(name: str, value: Any) -> str:
+    if name == "older":
+        return f"{format_duration(value)} older"
+    return format_duration(value) if name == "by" else str(value)
 
 
 def schedule_of(playbook: Playbook) -> list[Strike]:
@@ -70,10 +95,11 @@ def without_idle_time(schedule: Schedule) -> list[Strike]:
 
 
 class Playbooks:
-    """The texts of the playbooks for one target file. They differ only in their faults."""
+    """Generates the texts of a search's playbooks for one target file. They differ only in their faults."""
 
     def __init__(self, exploring: Exploring, load: OwnLoad, *, is_private: bool) -> None:
         self._exploring = exploring
+        self.longest_s = exploring.longest
         budget = exploring.budget or (NO_LIMIT if is_private else Budget())
         probes = [
             {"name": "healthy", "query": "redundancy", "tolerance": ">= 1"},
@@ -86,9 +112,20 @@ class Playbooks:
             "report": {"before": BEFORE_S, "after": AFTER_S},
         }
 
-    def random(self) -> str:
-        """Each seed makes another schedule of it."""
-        method = [{"action": "random-faults", "targets": "all", "for": METHOD_S}]
+    def random(self, outlasting_s: float = 0.0) -> str:
+        """Each seed makes another schedule of it. A fault of ``outlasting_s`` outlasts a failover."""
+        longest_s = self.longest_s or max(LONGEST_S, outlasting_s)
+        burst_s = max(BURST_S, longest_s + REST_S)
+        options: list[Document] = [{}] * BURSTS
+        if any(kind.loses_data for kind in self._exploring.survives):
+            # No fault may follow a loss of data, so only the last burst draws one.
+            others = [_fields_of(kind) for kind in self._exploring.survives if not kind.loses_data]
+            options = [{"faults": others}, {}] if others else [{}]
+        method = []
+        for number, more in enumerate(options):
+            burst = {"name": f"burst {number + 1}", "action": "random-faults", "targets": "all"}
+            timing = {"at": number * (burst_s + REST_S), "for": burst_s}
+            method.append(burst | timing | {"with": {"longest": longest_s, **more}})
         return self._text("Random faults", {"all": {"select": "all"}}, method)
 
     def every_fault(self) -> str | None:
@@ -98,7 +135,7 @@ class Playbooks:
         for number, kind in enumerate(kinds):
             targets[f"set-{number}"] = {"select": kind.select}
             action = {"name": kind.action, "action": kind.action, "targets": f"set-{number}", "with": kind.with_}
-            method.append(action | {"optional": True} | ({} if kind.fault.permanent else {"for": 1}))
+            method.append(action | {"optional": True} | ({"for": 1} if kind.fault.has_duration() else {}))
         return self._text("Every fault", targets, method, safety={"unsafe": True}) if kinds else None
 
     def of(self, schedule: Schedule, title: str, **fields: Any) -> str:

@@ -1,29 +1,35 @@
-"""A search: random schedules until one breaks a promise, then the smallest playbook that repeats it."""
+"""Searches for faults that break a system's promise, and then for the smallest playbook that repeats the violation.
+
+The first schedules measure the failovers, the next give every kind of fault every aim, and the rest are random.
+"""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
-from functools import partial
+from collections.abc import Callable
 from pathlib import Path
+from random import Random
 
-from blackstart.errors import Deviation, InputError
+from blackstart.errors import Deviation
 from chaos.planning.prepare import ExternalTarget
+from chaos.search.playbook_shrinker import suspects
 from chaos.search.player import Play, Player
-from chaos.search.record import Record, coverage_of
-from chaos.search.result import Inconclusive, Violation
-from chaos.search.schedules import Playbooks, Schedule, schedule_of
-from chaos.search.shrinking import Failure, PlaybookShrinker, substitutes_in
-from reports.phrases import counted, listed, span
-from reports.rundir import RunDir, Verdict
+from chaos.search.record import Record, coverage_of, failover_of
+from chaos.search.result import Inconclusive
+from chaos.search.schedules import Playbooks, Schedule, in_words, schedule_of
+from chaos.search.tour import Tour, near, outlasting_s
+from chaos.search.violations import Investigation
+from reports.phrases import listed, span
 
 INCONCLUSIVE_MAX = 3
 """So many in a row end the search: the next would hardly be better."""
-SMALLEST = "smallest.yaml"
 
 
 class Search:
-    """Its files go into ``directory``, and the record is written there after every play."""
+    """Plays schedules until one shows a violation, and then looks for the smallest playbook that repeats it.
+
+    Its files go into ``directory``, and the record is written there after every play.
+    """
 
     def __init__(
         self, player: Player, playbooks: Playbooks, record: Record, directory: Path, say: Callable[[str], None]
@@ -33,150 +39,110 @@ class Search:
         self._record = record
         self._directory = directory
         self._say = say
+        self._investigation = Investigation(player, playbooks, record, directory, say)
+        self._seconds = 0.0
+        """For how long it is to begin schedules."""
+        self._spent_s = 0.0
+        self._inconclusive = 0
 
     def run(self, seconds: float, repeats: int) -> None:
         """Begin new schedules for so long. Raises :class:`Interrupted`, :class:`Deviation` or :class:`InputError`."""
-        playbook = self._write("random.yaml", self._playbooks.random())
-        self._player.prepare(playbook, self._record.seed)  # its errors speak of explore.survives, not of target sets
+        self._seconds, tour = seconds, self._planned_tour()
+        while True:
+            violation = self._record.violation
+            if violation is not None and not self._player.environment.starts_afresh:
+                return
+            if violation is not None and not violation.is_finished:
+                self._investigation.shrink(repeats)
+            is_found = violation is not None and violation.recurs is not False
+            if is_found or self._spent_s >= seconds:
+                return
+            self._play_next(tour)
+
+    def _planned_tour(self) -> Tour:
+        # The errors of random faults speak of explore.survives, not of target sets.
+        prepared = self._player.prepare(self._random(), self._record.seed)
+        assert isinstance(prepared.subject, ExternalTarget)
         if text := self._playbooks.every_fault():
             check = self._write("every-fault.yaml", text)
             self._player.prepare(check, 0)
             Path(check).unlink()
-        if self._record.violation is None:
-            self._find(playbook, seconds)
-        violation = self._record.violation
-        if violation is None or violation.is_finished or not self._player.environment.starts_afresh:
-            return
-        self._shrink(violation, repeats)
-        violation.is_finished = True
+        budget, space = prepared.playbook.safety.budget, prepared.subject.fault_space
+        return Tour(prepared.plan.nodes, budget, space, self._record.seed)
 
     def _write(self, name: str, text: str) -> str:
         (self._directory / name).write_text(text, encoding="utf-8")
         return str(self._directory / name)
 
-    def _find(self, playbook: str, seconds: float) -> None:
-        record, began_s, earlier_s = self._record, time.monotonic(), self._record.seconds
-        inconclusive = 0
-        while record.violation is None and (took_s := time.monotonic() - began_s) < seconds:
-            prepared = self._player.prepare(playbook, record.seed + record.drawn)
-            faults = "; ".join(strike.in_words() for strike in schedule_of(prepared.playbook))
-            self._say(f"[{span(took_s)} of {span(seconds)}] schedule {record.drawn + 1}: {faults}")
-            play = self._player.play(prepared)
-            record.drawn += 1
-            record.seconds = round(earlier_s + time.monotonic() - began_s, 1)
-            inconclusive = 0 if self._take(play) else inconclusive + 1
-            record.write(self._directory)
-            self._player.refuse_to_follow(play)
-            if inconclusive == INCONCLUSIVE_MAX:
-                raise Deviation(f"{INCONCLUSIVE_MAX} plays in a row proved nothing")
+    def _random(self) -> str:
+        longest_s = max(map(outlasting_s, self._record.failovers_s.values()), default=0.0)
+        return self._write("random.yaml", self._playbooks.random(longest_s))
+
+    def _written(self, schedule: Schedule, title: str) -> str:
+        return self._write("schedule.yaml", self._playbooks.of(schedule, title))
+
+    def _play_next(self, tour: Tour) -> None:
+        record, longest_s = self._record, self._playbooks.longest_s
+        unmeasured = {role: cut for role, cut in tour.failovers().items() if role not in record.failovers_s}
+        if record.violation is not None and record.drawn % 2:  # it is rare, and so gets every second schedule
+            causes = suspects(self._investigation.saved(), record.violation.kind)
+            play = self._play(self._written(near(causes, Random(record.seed + record.drawn)), "Near a violation"))
+        elif unmeasured and not longest_s:
+            role = next(iter(unmeasured))
+            play = self._play(self._written(unmeasured[role], f"A failover of {role}"))
+            if self._has_proved_something:
+                record.failovers_s[role] = failover_of(play)
+        elif schedule := tour.schedule(record.toured, record.failovers_s, longest_s):
+            play = self._play(self._written(schedule, "One fault after the other"))
+            if self._has_proved_something:
+                record.toured += len(schedule)
+        else:
+            play = self._play(self._random())
+        # Some pairs are played before their turn: to measure a failover, or by an earlier release.
+        played = {f"{kind} of {aim}" for kind, aims in record.coverage.faults.items() for aim in aims}
+        pending = dict.fromkeys(map(tour.in_words, tour.pairs[record.toured :]))
+        record.undrawn = [pair for pair in pending if pair not in played]
+        record.write(self._directory)
+        if play.has_passed and self._has_proved_something:
+            play.discard()
+        self._player.refuse_to_follow(play)
+        if self._inconclusive == INCONCLUSIVE_MAX:
+            raise Deviation(f"{INCONCLUSIVE_MAX} plays in a row proved nothing")
+
+    @property
+    def _has_proved_something(self) -> bool:
+        """Of the latest play."""
+        return not self._inconclusive
+
+    def _play(self, playbook: str) -> Play:
+        record, began_s = self._record, time.monotonic()
+        prepared = self._player.prepare(playbook, record.seed + record.drawn)
+        progress = f"[{span(self._spent_s)} of {span(self._seconds)}] schedule {record.drawn + 1}"
+        self._say(f"{progress}: {in_words(schedule_of(prepared.playbook))}")
+        play = self._player.play(prepared)
+        took_s = time.monotonic() - began_s
+        self._spent_s += took_s
+        record.drawn += 1
+        record.seconds = round(record.seconds + took_s, 1)
+        self._inconclusive = 0 if self._take(play) else self._inconclusive + 1
+        return play
 
     def _take(self, play: Play) -> bool:
-        """Record a play of a random schedule. False if it proves nothing."""
-        verdict = play.verdict
-        if not (play.has_passed or play.violations):
-            why = verdict.why[min(1, len(verdict.why) - 1)]
-            self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
-            self._say(f"  {verdict.verdict}: {why}")
-            return False
-        coverage = coverage_of(play)
-        self._record.coverage.add(coverage)
-        if play.has_passed:
-            self._say(f"  passed: {counted(verdict.load.operations, 'operation')}")
-            for kind, counts in coverage.missed.items():
-                self._say(f"  left out: {kind} of {listed(list(counts))}")
-            play.discard()
+        """Record a play. False if it proves nothing."""
+        verdict, coverage = play.verdict, coverage_of(play)
+        if play.violations:
+            self._record.coverage.add(coverage)
+            self._say(f"  FAILED: {verdict.why[0]}")
+            self._investigation.begin(play)
             return True
-        self._say(f"  FAILED: {verdict.why[0]}")
-        schedule, kind = schedule_of(play.prepared.playbook), play.violations[0]
-        self._record.violation = violation = Violation(
-            kind=kind,
-            seed=play.prepared.seed,
-            why=_why(verdict, kind),
-            first_why=_why(verdict, kind),
-            first_run=str(play.run.path),
-            first_faults=len(schedule),
-            playbook=str(self._directory / SMALLEST),
-            run=str(play.run.path),
-        )
-        self._save(violation, Failure(schedule, verdict, violation.run))
+        if not (play.has_passed and coverage.acknowledged_writes + coverage.answered_reads):
+            why = "no operation succeeded" if play.has_passed else verdict.why[min(1, len(verdict.why) - 1)]
+            self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
+            self._say(f"  {'invalid' if play.has_passed else verdict.verdict}: {why}")
+            return False
+        self._record.coverage.add(coverage)
+        self._say(f"  passed: {listed(coverage.traffic())}")
+        for kind, counts in coverage.missed.items():
+            self._say(f"  left out: {kind} of {listed(list(counts))}")
+        self._player.go_on_after(play)
         return True
-
-    def _save(self, violation: Violation, failure: Failure) -> None:
-        violation.faults = [strike.in_words() for strike in failure.schedule]
-        violation.run, violation.why = failure.run, _why(failure.verdict, violation.kind)
-        self._write(SMALLEST, self._text(violation, failure.schedule))
-        self._record.write(self._directory)
-
-    def _text(self, violation: Violation, schedule: Schedule) -> str:
-        title = f"{violation.kind} fails after {counted(len(schedule), 'fault')}"
-        return self._playbooks.of(schedule, title, seed=violation.seed)
-
-    def _shrink(self, violation: Violation, repeats: int) -> None:
-        # From the files, so that a search that was interrupted here goes on in the same way.
-        prepared = self._player.prepare(violation.playbook, None)
-        assert isinstance(prepared.subject, ExternalTarget)
-        verdict = RunDir.open(violation.run).read_verdict()
-        if verdict is None:
-            raise InputError(f"{violation.run} has lost its verdict", hint="Begin another search.")
-        first = Failure(schedule_of(prepared.playbook), verdict, violation.run)
-
-        attempted: list[Schedule] = []
-
-        def attempt(candidate: Schedule) -> Failure | None:
-            faults = "; ".join(strike.in_words() for strike in candidate)
-            self._say("  once more, to rule out luck" if candidate in attempted else f"shrinking: {faults}")
-            attempted.append(candidate)
-            path = self._write("candidate.yaml", self._text(violation, candidate))
-            try:
-                planned = self._player.prepare(path, None)
-            except InputError as error:  # a cut among the targets needs several, say
-                self._say(f"  refused: {error.message}")
-                return None
-            finally:
-                Path(path).unlink()
-            play = self._player.play(planned)
-            return Failure(candidate, play.verdict, str(play.run.path)) if self._recurs(violation, play) else None
-
-        save = partial(self._save, violation)
-        space = prepared.subject.fault_space
-        shrinker = PlaybookShrinker(first, violation.kind, space.groups, attempt, save, substitutes_in(prepared, space))
-        shrinker.shrink()
-        if repeats:
-            self._settle_on_one(violation, shrinker.candidates(), repeats)
-
-    def _recurs(self, violation: Violation, play: Play) -> bool:
-        recurs = violation.kind in play.violations
-        self._say(f"  {violation.kind} fails again" if recurs else f"  not again: {play.verdict.verdict}")
-        if play.has_passed:
-            play.discard()
-        return recurs
-
-    def _settle_on_one(self, violation: Violation, candidates: Iterable[Failure], repeats: int) -> None:
-        """Save the first candidate that fails at least every second time, or else the one that fails most often."""
-        rates = []
-        for failure in candidates:
-            self._save(violation, failure)
-            self._measure(violation, repeats)
-            if 2 * violation.failed >= violation.played:
-                return
-            rates.append((violation.failed, violation.played, failure))
-        violation.failed, violation.played, failure = max(rates, key=lambda rate: rate[0] / rate[1])
-        self._save(violation, failure)
-
-    def _measure(self, violation: Violation, repeats: int) -> None:
-        def begins(number: int) -> None:
-            self._say(f"repeating {violation.playbook}: play {number} of {repeats}")
-
-        violation.played = violation.failed = 0
-        for play in self._player.repeat(violation.playbook, None, repeats, begins):
-            if self._recurs(violation, play):
-                violation.failed += 1
-                violation.run, violation.why = str(play.run.path), _why(play.verdict, violation.kind)
-            violation.played += 1
-            self._record.write(self._directory)
-            if 2 * (violation.played - violation.failed) > repeats:
-                return
-
-
-def _why(verdict: Verdict, kind: str) -> str:
-    return next(claim.text for claim in verdict.claims if claim.id == kind) or f"{kind} does not hold"

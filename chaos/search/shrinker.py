@@ -12,15 +12,14 @@ Action = TypeVar("Action")
 
 class Shrinker(ABC, Generic[Case, Action]):
     """Removes actions by delta debugging (Zeller and Hildebrandt, 2002), then simplifies the setting and each action,
-    and begins again until nothing changes or ``plays_max`` are spent."""
+    and begins again until nothing changes or it can afford no more plays."""
 
     confirmations: ClassVar[int] = 1
     """How often a simplified action must fail. A system that is not deterministic may fail by luck."""
 
-    def __init__(self, first: Case, plays_max: int) -> None:
+    def __init__(self, first: Case) -> None:
         self.best = first
         self.plays = 0
-        self._plays_max = plays_max
         self._tried = [first]
 
     @abstractmethod
@@ -43,6 +42,10 @@ class Shrinker(ABC, Generic[Case, Action]):
     def fails(self, case: Case) -> bool:
         """Play a case, and tell whether the violation recurs."""
 
+    @abstractmethod
+    def can_afford(self, plays: int) -> bool:
+        """Whether so many more plays are within the limit."""
+
     def adopt(self, case: Case) -> None:
         """Make the case that was played last the best."""
         self.best = case
@@ -60,7 +63,7 @@ class Shrinker(ABC, Generic[Case, Action]):
 
     def keep(self, case: Case | None, plays: int = 1) -> bool:
         """Make a case the best if it is new, and fails in each of so many plays."""
-        if case is None or case in self._tried or self.plays + plays > self._plays_max:
+        if case is None or case in self._tried or not self.can_afford(plays):
             return False
         self._tried.append(case)
         for _ in range(plays):

@@ -1,66 +1,55 @@
-"""Where a playbook is played: on the system in a target file, or on a cluster that a plug-in deploys."""
+"""Plans and builds game days on the system that a target file describes. Planning does not load the engine."""
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
+import shlex
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING, Any, NamedTuple
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from blackstart.errors import Deviation
+from chaos.engine.environment import Environment
+from chaos.planning.prepare import Prepared
+from chaos.systems.resolve import prepare_external
 
 if TYPE_CHECKING:
     from chaos.engine.game import GameDay, Listener
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import RunOptions
-    from chaos.planning.prepare import Prepared
-    from chaos.playbook import Playbook
+
+RESET_S = 600.0
 
 
-class Undone(NamedTuple):
-    """The result of reverting a fault."""
+class TargetFileEnvironment(Environment):
+    """The environment that plans and plays game days on the system in a target file."""
 
-    id: str
-    kind: str
-    name: str
-    error: str | None
-
-
-class AdHocTarget(ABC):
-    """A running system that takes single faults outside a game day."""
-
-    option: str
-    """The option that names it on the command line, without dashes."""
-    name: str
-    last_resort: str = ""
-    """A command that removes faults that cannot be reverted."""
-
-    @abstractmethod
-    def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
-        """Inject and verify a playbook's only fault, which lasts until its lease ends. Returns its ``id`` and
-        ``targets``, and the ``state`` and ``detail`` of its effect.
-
-        ``as_written`` has the same fault in the form of the fault API, for a system that injects its own.
-        """
-
-    @abstractmethod
-    def revert_all(self) -> list[Undone]: ...
-
-
-class Environment(ABC):
-    """Plans and builds the game days of one command."""
+    def __init__(self, path: Path, reset: Sequence[str] = ()) -> None:
+        """``reset`` is a command that wipes the system and starts it again."""
+        self.path = path
+        self._reset = reset
 
     @property
-    @abstractmethod
     def starts_afresh(self) -> bool:
-        """Whether a game day after :meth:`start_afresh` meets nothing of the earlier ones."""
+        return bool(self._reset)
 
-    @abstractmethod
+    def start_afresh(self) -> None:
+        from chaos.engine.probes.asking import execute_here
+
+        if not self._reset:
+            return
+        failure = f"the system could not be reset by {shlex.join(self._reset)}"
+        try:
+            code, output = execute_here(self._reset, RESET_S)
+        except TimeoutError:
+            raise Deviation(f"{failure}: it took more than {RESET_S:g} s") from None
+        except OSError as error:
+            raise Deviation(f"{failure}: {error.strerror}") from None
+        if code:
+            raise Deviation(f"{failure}: it ended with {code}", hint="\n".join(output.splitlines()[-5:]) or None)
+
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
-        """Plan a playbook without changing anything. Raises ``InputError`` for what cannot be played here.
+        return prepare_external(playbook, self.path, seed=seed, values=values, shared=shared)
 
-        ``values`` (``NAME=VALUE``) set its variables; ``shared`` says that they are for other playbooks, too.
-        """
-
-    @abstractmethod
     def game_day(
         self,
         prepared: Prepared,
@@ -69,21 +58,7 @@ class Environment(ABC):
         listener: Listener,
         progress: Callable[[str, int, int], None],
     ) -> GameDay:
-        """Build a game day, without starting it. ``progress(what, done, total)`` follows a deployment."""
+        from chaos.engine.game import GameDay
+        from chaos.systems.system import ExternalSystem
 
-    def start_afresh(self) -> None:
-        """Wipe the system and start it again, if that is possible and needed. Plan the next game day afterwards."""
-
-    def examine(self, prepared: Prepared) -> list[str]:
-        """Try, for ``blackstart plan``, what a run would find out only later. Returns warnings."""
-        return []
-
-    def confirm(self, *, force: bool) -> None:
-        """Check that the user may play game days here. Raises ``InputError``."""
-
-    def check_suite(self, plans: Sequence[Prepared]) -> None:
-        """Raise ``InputError`` if the playbooks cannot share a deployment."""
-
-    def shared(self, first: Prepared, name: str) -> AbstractContextManager[Environment]:
-        """The environment for the game days of the suite ``name``, with a deployment if they need one."""
-        return nullcontext(self)
+        return GameDay(prepared, options, stop, listener, ExternalSystem(prepared, stop))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from base64 import b64encode
+from base64 import b32encode, b64encode
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
@@ -93,6 +93,19 @@ def description(job: Job) -> dict[str, Any]:
 def export_folder(export: Mapping[str, Any]) -> str:
     """Where in its bucket an export's manifests lie."""
     return f"{export.get('S3Prefix', '').strip('/')}/AWSDynamoDB/{export['ExportArn'].rpartition('/')[2]}".lstrip("/")
+
+
+def data_folder(export: Mapping[str, Any]) -> str:
+    """Where in its bucket an export's data files lie. Incremental exports share one folder."""
+    folder = export_folder(export)
+    return f"{folder.rpartition('/')[0] if export.get('IncrementalExportSpecification') else folder}/data"
+
+
+def data_key(export: Mapping[str, Any], group: str, number: int) -> str:
+    """The key of one of the data files that an export writes for a partition."""
+    unique = hashlib.sha256(f"{export['ExportArn']} {group} {number}".encode())
+    name = b32encode(unique.digest()).decode().lower()[:26]
+    return f"{data_folder(export)}/{name}.{'ion' if export['ExportFormat'] == 'ION' else 'json'}.gz"
 
 
 def manifests(export: Mapping[str, Any], files: Sequence[Mapping[str, Any]]) -> dict[str, bytes]:

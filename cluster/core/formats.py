@@ -15,7 +15,7 @@ What each format can hold is pinned in :mod:`cluster.sim.releases`; the manual o
 from __future__ import annotations
 
 OLDEST = 1
-NEWEST = 7
+NEWEST = 8
 
 ACCESS = 4
 """The format from which on there may be users, policies and encrypted tables (:mod:`cluster.core.access`)."""
@@ -76,3 +76,11 @@ CHANGED_TABLES = 6
 LOG_ON_DISK = 7
 """The format from which on log that the archive or a stream needs may be on disk only (:mod:`cluster.store.history`).
 An earlier release deletes that. Before, it stays in memory up to a limit, and only the rest goes to disk."""
+
+DISK_REPORTS = 8
+"""The format from which on nodes report disks that are filling (:mod:`cluster.node.replicas.disk_space`).
+Before, a leader knows only its own."""
+
+LOG_REPLICAS_ON_DISK = 8
+"""The format from which on log replicas keep their older entries on disk only, and candidates read them from there.
+Before, all of them stay in memory."""

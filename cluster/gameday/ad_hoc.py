@@ -6,17 +6,17 @@ from contextlib import closing, suppress
 from http import HTTPStatus
 from typing import Any
 
-from blackstart.errors import FaultRefused
+from blackstart.errors import FaultRefused, PlatformError
 from chaos.commands.deployer import ListedFault
 from chaos.engine.ad_hoc import LEDGER, AdHocFault, inject_ad_hoc, plan_ad_hoc, unrecorded
 from chaos.engine.corruption import CorruptionLedger, reader
+from chaos.engine.environment import AdHocTarget, Undone
 from chaos.engine.view import View
-from chaos.nemesis.healing import heal_all
+from chaos.nemesis.healing import heal_all, heal_entry
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget
 from chaos.playbook.model import Playbook
-from chaos.systems.environment import AdHocTarget, Undone
 from cluster.gameday.evidence.node_events import NodeEvents
 from cluster.gameday.machines.cluster import machine_of
 from cluster.gameday.planning.prepare import node_refs
@@ -38,6 +38,13 @@ class ClusterFaults(AdHocTarget):
 
     def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
         return inject_on_cluster(self._cluster, playbook, seed).to_json()
+
+    def revert(self, fault_id: str) -> None:
+        """Revert one fault, unless it has ended. Raises :class:`PlatformError` if that fails."""
+        machine, journal = machine_of(self._cluster), Journal(self._cluster.state_dir)
+        for entry in journal.entries():
+            if entry.id == fault_id and (error := heal_entry(machine, journal, entry).error):
+                raise PlatformError(error, hint=f"To try again: blackstart fault heal --cluster {self.name}")
 
     def revert_all(self) -> list[Undone]:
         machine = machine_of(self._cluster)
@@ -63,6 +70,9 @@ class EmbeddedFaults(ClusterFaults):
                 raise
             raise BeyondBudget(error.reason) from None  # its own hint is for requests over HTTP
         return effect
+
+    def revert(self, fault_id: str) -> None:
+        self._cluster.ask("DELETE", f"/faults/{fault_id}")
 
     def revert_all(self) -> list[Undone]:
         reverted = self._cluster.ask("DELETE", "/faults")

@@ -15,19 +15,21 @@ import typer
 from blackstart.errors import InputError
 from chaos.commands.progress import working
 from chaos.commands.terminal import console
+from chaos.engine.environment import Environment
 from chaos.machines.agent.host import is_root
 from chaos.machines.claims import RUN
 from chaos.machines.docker import engine
 from chaos.nemesis.availability import refuse_on_host, refuse_on_machines
 from chaos.planning.prepare import Prepared
-from chaos.systems.environment import Environment
 from cluster.gameday.commands.ownership import allow, existing
 from cluster.gameday.planning.playable import (
     ONE_PROCESS,
     check_runtime,
+    refuse_elsewhere,
     refuse_on_engines,
     refuse_unplayable,
     refuse_unprobeable,
+    refuse_unsaturable,
 )
 from cluster.gameday.planning.prepare import node_refs, prepare, topology_of
 from cluster.runtime import attach, choose, remote_kinds, remove, why_embedded
@@ -74,10 +76,12 @@ class ClusterEnvironment(Environment):
         elif runtime in ("docker", "local"):
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
+        refuse_unsaturable(prepared.playbook, runtime)
 
     def _check_remote(self, prepared: Prepared) -> None:
         if prepared.playbook.release or any(action.kind == "deploy" for action in prepared.plan.actions):
             raise InputError("other releases run only on the runtimes docker and local")
+        refuse_elsewhere(prepared.plan.actions)
         refuse_on_machines(prepared.plan.actions, here=False)
         if self.cluster is not None:
             return
@@ -89,6 +93,7 @@ class ClusterEnvironment(Environment):
         from cluster.runtime.swarm.runtime import free_overlay
 
         refuse_on_engines(prepared.playbook, prepared.plan.actions)
+        refuse_elsewhere(prepared.plan.actions)
         refuse_on_machines(prepared.plan.actions, here=False)
         if self.cluster is None:
             choose(self.runtime, topology_of(prepared))

@@ -19,7 +19,7 @@ from cluster.runtime import state
 if TYPE_CHECKING:
     from blackstart._shared.documents.check import DocumentKind
     from canaries.monitor.canary_run import MonitorTarget
-    from chaos.systems.environment import AdHocTarget, Environment, Undone
+    from chaos.engine.environment import AdHocTarget, Environment, Undone
 
 
 class Database(Deployer):
@@ -34,14 +34,15 @@ class Database(Deployer):
         path = Path(name)
         if not path.is_file():
             return None
+        from chaos.playbook.scenarios import is_scenario
+
         text = read_text(path)
-        if "\nexplore:" not in f"\n{text}":
+        if not is_scenario(text):
             return None
         from cluster.gameday.commands.scenario import run_scenario
-        from cluster.gameday.explore.recorded import scenario_in
+        from cluster.gameday.explore.language.file import from_yaml
 
-        scenario = scenario_in(text, name)
-        return None if scenario is None else partial(run_scenario, path, scenario)
+        return partial(run_scenario, path, from_yaml(text, name))
 
     def seeded_bug(self, name: str) -> SeededBug:
         from cluster.gameday.commands.plants import for_game_days

@@ -16,7 +16,7 @@ from chaos.planning.prepare import Prepared
 from cluster.gameday.deployed import ClusterSystem, Progress
 from cluster.gameday.machines.cluster import machine_of
 from cluster.runtime.base import Cluster
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.table import Admin, TableFailed
 
 DELETION_S = 60.0
 LOOK_S = 0.2

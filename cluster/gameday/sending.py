@@ -7,14 +7,14 @@ from collections.abc import Awaitable, Callable
 
 from blackstart._shared.web.responses import Response
 from cluster.sim.client import NoAnswer, NoConnection
-from loadgen.recording import Exchange
+from loadgen.dynamodb.recording import Exchange
 
 Send = Callable[[int, str, bytes], Awaitable[Response]]
 """``(endpoint, API operation, body)``. Raises :class:`NoConnection` or :class:`NoAnswer`."""
 
 
 async def perform(exchange: Exchange, send: Send) -> None:
-    """Make the attempts of one operation, as :func:`loadgen.client.perform` does in real time."""
+    """Make the attempts of one operation, as :func:`loadgen.dynamodb.client.perform` does in real time."""
     while True:
         try:
             response = await send(exchange.endpoint, exchange.api, exchange.body)

@@ -19,6 +19,14 @@ from cluster.gameday.watch import CALL_TIMEOUT_S, WATCHED
 from loadgen.profiles import profile_named
 
 OWN_FAULTS = {"deploy": "deployments", "drain": "drained nodes", "api-fault": "API faults"}
+LESSONS = {
+    "caches": "caches",
+    "admission": "admission",
+    "log-replicas": "log_replicas",
+    "latency": "latency",
+    "checksums": "checksums",
+}
+"""The check of each ``verify.lesson``."""
 
 
 class DynamoSystem(InstrumentedSystem):
@@ -43,6 +51,7 @@ class DynamoSystem(InstrumentedSystem):
             "regions": regions,
             "fair_share": verify.fair_share != "none",
             "dependencies": verify.dependencies != "none",
+            **{check: verify.lesson == lesson for lesson, check in LESSONS.items()},
             "stream": profile_named(self.playbook.load.profile).streamed,
             "deployments": "deploy" in self._kinds,
             "restores": "restore" in self._kinds,

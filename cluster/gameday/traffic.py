@@ -18,12 +18,12 @@ from chaos.faults.fields import TABLE
 from chaos.playbook.model import LoadSpec
 from cluster.gameday.checks.indexes import ADDED_NOTE
 from cluster.runtime.base import ClientProgram, Cluster
+from loadgen.dynamodb.plan import sweep
+from loadgen.dynamodb.schema import LATER_S
+from loadgen.dynamodb.surges import Surge
+from loadgen.dynamodb.table import Admin, TableFailed, add_index, ensure_table
 from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone
-from loadgen.plan import sweep
 from loadgen.profiles import profile_named
-from loadgen.schema import LATER_S
-from loadgen.surges import Surge
-from loadgen.table import Admin, TableFailed, add_index, ensure_table
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
@@ -147,7 +147,7 @@ class Traffic:
             total[field] = sum(part.get(field, 0) for part in parts.values())
         wanted = sum(1 for _ in sweep(TABLE, self.spec.keys, workload=workload, neighbours=neighbours))
         if total["keys"] != wanted:
-            total["problems"].append(f"the parts of the sweep had {total['keys']} of {wanted} reads")
+            total["problems"].append(f"the parts of the final reads had {total['keys']} of {wanted} reads")
         return total
 
     def recent(self, seconds: float) -> list[Line]:

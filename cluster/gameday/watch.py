@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from blackstart.nodes import GroupView
 from chaos.engine.view import WatchedGroup
+from cluster.gameday.lost_replicas import LostReplicas
 from cluster.gameday.view import EMPTY, SYSTEM, ClusterView
 from reports.rundir.events import Emit
 
@@ -71,6 +72,7 @@ class Memory:
         """Groups of deleted tables of which replicas are left; only for membership tests."""
         self._heat: Mapping[str, Any] | None = None
         self._drained: tuple[str, ...] = ()
+        self._lost = LostReplicas()
         self._rounds = 0
         self._numbers: defaultdict[str, Iterator[int]] = defaultdict(count)
 
@@ -129,7 +131,11 @@ class Memory:
         if acting:
             self._drained = tuple(sorted({node for answer in acting for node in answer.get("drained") or ()}))
         shown = tuple(group for group in groups if group.whole or group.view.group not in self._being_created)
-        return ClusterView(frozenset(answers), shown, tuple(aside), split, self._heat, self._drained)
+        lost = self._lost.find(answers, reports, has_all_answers=roles.keys() <= answers.keys())
+        idle = frozenset(node for node, _ in aside)
+        return ClusterView(
+            frozenset(answers), shown, tuple(aside), split, self._heat, self._drained, lost=lost, out_of_service=idle
+        )
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
         """Remove split parents, and children of unfinished splits, from ``reports``. Returns newly split groups."""

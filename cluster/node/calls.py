@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from cluster.core.archive import ChainOwner
     from cluster.core.capacity.balance import Usage
     from cluster.core.capacity.heat import Heat
+    from cluster.core.capacity.room import DiskReport
     from cluster.core.commands import Command, Outcome
     from cluster.core.partition.index_outbox import SentChange
     from cluster.core.paxos.configuration import Member
@@ -93,6 +94,7 @@ CREATE_REPLICA: Method[tuple[int, str, str, str, bytes, bytes, int, Any], None] 
 DATED_HEARTBEAT: Method[tuple[Heartbeat, float], Any] = _since(4, "hb-at")
 DESTROY_REPLICA: Method[tuple[int, str, int], None] = _since(1, "destroy-replica")
 DIGEST: Method[dict[str, Any], dict[str, Any]] = _since(1, "digest")
+DISK_REPORT: Method[DiskReport, Any] = _since(8, "disk-report")
 DROP_LEARNER: Method[tuple[str, int], bool] = _since(1, "drop-learner")
 ECHO: Method[Any, Any] = _since(3, "echo")
 GROUP_MESSAGES: Method[list[tuple[str, int, int, int, msgspec.Raw]], Any] = _since(1, "g")
@@ -105,6 +107,7 @@ SNAPSHOT_OPEN: Method[str, Any] = _since(1, "snapshot-open")
 SNAPSHOT_READ: Method[tuple[int, int], Any] = _since(1, "snapshot-read")
 STAND_IN: Method[tuple[str, str, int, Snapshot], bool] = _since(2, "stand-in")
 STAND_IN_BASE: Method[tuple[str, int, Snapshot], Any] = _since(2, "stand-in-base")
+STAND_IN_LOG: Method[tuple[str, int], list[bytes]] = _since(8, "stand-in-log")
 STAND_IN_NEEDED: Method[tuple[str, int], Any] = _since(2, "stand-in-needed")
 SWAP: Method[tuple[str, Member, int], bool] = _since(1, "swap")
 TRANSFER: Method[dict[str, Any], Any] = _since(1, "transfer")

@@ -151,6 +151,22 @@ class Limits(msgspec.Struct, frozen=True):
     them to the survivors at once would be the larger outage."""
     keep_secrets_s: float = 12 * 3600.0
     """How long credentials and data keys are used while they cannot be refreshed."""
+    stand_in_step_bytes: int = 512 << 10
+    """A log replica keeps up to two such steps of decided log in memory, and the rest on disk."""
+
+    def within(self, disk_bytes: int) -> Limits:
+        """These limits, lowered so that log and unsaved rows leave room on a disk of that size."""
+        return msgspec.structs.replace(
+            self,
+            log_segment_bytes=min(self.log_segment_bytes, disk_bytes // 16),
+            checkpoint_log_bytes=min(self.checkpoint_log_bytes, disk_bytes // 32),
+            tail_step_bytes=min(self.tail_step_bytes, disk_bytes // 512),
+            flush_bytes=min(self.flush_bytes, disk_bytes // 128),
+            preserved_bytes=min(self.preserved_bytes, disk_bytes // 64),
+            window_bytes=min(self.window_bytes, disk_bytes // 128),
+            stand_in_step_bytes=min(self.stand_in_step_bytes, disk_bytes // 512),
+            uncommitted_bytes=min(self.uncommitted_bytes, disk_bytes // 32),
+        )
 
 
 class NodeConfig(msgspec.Struct, frozen=True):

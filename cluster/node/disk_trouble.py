@@ -13,8 +13,8 @@ every power cut tests this one.
    ``status``. To its peers it is a node that is off.
 3. Once the disk works, the node begins anew, and recovers.
 
-A disk that fills up is noticed while there is some room left (:func:`cluster.store.wal.lack_of_room`), which is what
-recovery needs to state everything once more.
+A disk that something else fills up is noticed while there is some room left (:mod:`cluster.core.capacity.room`), which
+is what recovery needs to state everything once more. A node that waits for room deletes its retired log if that helps.
 """
 
 from __future__ import annotations
@@ -23,10 +23,11 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
+from cluster.core.capacity.room import TO_RETURN, TO_RUN
 from cluster.core.paxos import causes
 from cluster.node import calls
 from cluster.node.rpc import Rpc
-from cluster.store.wal import RESERVE, ROOM_TO_RETURN, lack_of_room
+from cluster.store.clean_up import make_room
 from cluster.world import DiskFailed, World
 
 LOOK_S = 1.0
@@ -63,11 +64,11 @@ class DiskTrouble:
 
     async def wait_until_sound(self) -> None:
         """Return at once if the disk works. Otherwise wait until it does, then restart the node."""
-        self._notice(self._ask(RESERVE))
+        self._notice(self._ask(TO_RUN))
         if not self.what:
             return
         self._rpc.only(calls.STATUS)
-        while what := await self._world.offload(self._ask, ROOM_TO_RETURN):
+        while what := await self._world.offload(self._ask, TO_RETURN):
             self._notice(what)
             await self._world.sleep(LOOK_S)
         self._world.restart("the disk works again")
@@ -90,12 +91,14 @@ class DiskTrouble:
             await world.sleep(LOOK_S)  # a proof was given, but recovery asked for more
         world.restart(why)
 
-    def _ask(self, share: int) -> str:
-        """Probe the disk and describe its failure or lack of space; empty if it is healthy."""
+    def _ask(self, share: float) -> str:
+        """Probe the disk and describe its failure, or the lack of that share of free space; empty if it is healthy."""
         try:
-            return lack_of_room(self._world.log.prove(), share)
+            use = make_room(self._world.log, self._world.pages)
+            self._world.log.prove()
         except DiskFailed as error:
             return str(error)
+        return "" if use.has_free(share) or use.can_return else use.lack(share)
 
     def _notice(self, what: str) -> None:
         if what and what != self.what:

@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.core.probes import probe
 from cluster.core.routing import GroupStanding, Table
 from cluster.node import calls
 from cluster.node.config import NodeConfig
@@ -71,6 +72,7 @@ class MemDS:
             "requests": self.requests,
         }
 
+    @probe("memds-admit")
     def _admit(self, lookups: int, responder: Responder) -> bool:
         """Count a request; a node without a map sends the caller on to the next one."""
         if self.map.version < 0:

@@ -29,6 +29,7 @@ FIGURES: Final[dict[str, tuple[str, str, Callable[[Any], float] | None]]] = {
     "blackstart_disk_free_bytes": ("disk_free_bytes", "Room on the node's disk.", None),
     "blackstart_disk_size_bytes": ("disk_bytes", "Size of the node's disk.", None),
     "blackstart_disk_in_trouble": ("disk_trouble", "1 while the disk fails or is full.", bool),
+    "blackstart_refusing_writes": ("refusing_writes", "1 while a partition led here lacks disk space.", bool),
     "blackstart_archive_in_trouble": ("archive_trouble", "1 while the node cannot archive its log.", bool),
     "blackstart_scrub_findings_total": ("scrub", "Damage that the scrub found.", lambda scrub: scrub["found"]),
     "blackstart_scrub_incomplete_total": ("scrub_incomplete", "Comparisons that not every replica answered.", None),

@@ -1,7 +1,8 @@
 """The region's object store (S3 in small): one node in no zone, which the archive's agents put their segments in.
 
 It speaks what of S3 they need (:mod:`cluster.wire.s3`), so that a real bucket can take its place by URL. An answer to a
-put is given when the object is on the disk under its name, whole; see :mod:`cluster.store.object_files`.
+put is given when the object is on the disk under its name, whole; see :mod:`cluster.store.object_files`. When the disk
+runs short, puts are refused as :mod:`cluster.core.backups.room` says, and all other requests are served as before.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
+from cluster.core.backups import room
 from cluster.node.config import NodeConfig
 from cluster.node.disk_trouble import disk_usage
 from cluster.node.edge import Edge
@@ -38,6 +40,8 @@ class ObjectStoreNode:
         self._files = world.object_files
         self._edge = Edge(world, self._serve, lambda request: s3.error_answer(FAILED, request))
         self._served = dict.fromkeys(("put", "get", "list", "refused", "failed"), 0)
+        self._incoming_bytes = 0
+        """Of the puts under way, which the disk's free space may not show yet."""
 
     async def start(self) -> None:
         await self._edge.start(self._port)
@@ -76,12 +80,7 @@ class ObjectStoreNode:
         path = f"{self._bucket}/{ask.key}"
         match ask.what:
             case "put":
-                try:
-                    stored = await offload(partial(files.put, create=ask.create), path, ask.body)
-                except ValueError as error:
-                    raise S3Refusal(409, "InvalidRequest", str(error)) from error
-                if not stored:
-                    raise s3.precondition_failed()
+                await self._put(path, ask)
                 return s3.stored_answer(ask.body, keep_alive=keep_alive)
             case "get" | "head":
                 found = await offload(files.get, path)
@@ -97,6 +96,20 @@ class ObjectStoreNode:
                 return await offload(self._list, ask.listing, keep_alive)
             case _:
                 return s3.empty_answer(200, keep_alive=keep_alive)
+
+    async def _put(self, path: str, ask: S3Request) -> None:
+        free, size = self._world.log.space()
+        if lack := room.lack_of_room(path, len(ask.body), max(0, free - self._incoming_bytes), size):
+            raise S3Refusal(507, room.FULL_CODE, lack)
+        self._incoming_bytes += len(ask.body)
+        try:
+            stored = await self._world.offload(partial(self._files.put, create=ask.create), path, ask.body)
+        except ValueError as error:
+            raise S3Refusal(409, "InvalidRequest", str(error)) from error
+        finally:
+            self._incoming_bytes -= len(ask.body)
+        if not stored:
+            raise s3.precondition_failed()
 
     def _list(self, listing: s3.Listing, keep_alive: bool) -> bytes:
         under = f"{self._bucket}/"

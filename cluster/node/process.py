@@ -5,11 +5,13 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
+import msgspec
+
 from cluster.core.formats import NEWEST
 from cluster.node import calls
 from cluster.node.config import NodeConfig, Peer
 from cluster.node.rpc import Responder, Rpc
-from cluster.world import World
+from cluster.world import DiskFailed, World
 
 if TYPE_CHECKING:
     from cluster.node.disk_trouble import DiskTrouble
@@ -48,6 +50,14 @@ WITH_REPLICAS = ("storage", "autoadmin")
 """Roles whose disk holds what they promised to others."""
 
 
+def _within_disk(config: NodeConfig, world: World) -> NodeConfig:
+    try:
+        size = world.log.space().size
+    except DiskFailed:
+        return config  # the node restarts once its disk works
+    return msgspec.structs.replace(config, limits=config.limits.within(size))
+
+
 class Node:
     """One node of whatever role. ``usage`` reports what the process has used; only a real one can say."""
 
@@ -55,7 +65,10 @@ class Node:
         if config.role not in ROLES:
             raise ValueError(f"node configuration: role {config.role!r} is none of {', '.join(ROLES)}")
         self.world = world
-        self.config = config = config.at_home()  # with a list of peers of its own: it may learn of more
+        config = config.at_home()  # with a list of peers of its own: it may learn of more
+        if config.role in WITH_REPLICAS:
+            config = _within_disk(config, world)
+        self.config = config
         self.rpc = Rpc(world)
         self._usage = usage
         self._started_at = world.now()

@@ -79,6 +79,8 @@ Answered = Callable[[str, Any], None]
 TIMEOUT = "timeout"
 
 SENDERS_MAX = 1024
+HELD_MAX = 1024
+"""Calls that wait for the end of a node's recovery. Further ones are dropped, as the network might."""
 TAKEN_MAX = 2048
 """At least so many of a sender's last requests are remembered, so that a doubled message is noticed."""
 
@@ -94,6 +96,9 @@ class Rpc:
         self._repeated: dict[str, dict[str, tuple[msgspec.Raw, Any]]] = {}
         """By method and sender: what was said last, as it came and decoded."""
         self._silent = False
+        self._held: list[tuple[str, bytes]] | None = None
+        """The senders and messages that wait for :meth:`release`; None while calls are served."""
+        self._never_held = ""
         self._waiting: dict[int, tuple[Answered, msgspec.msgpack.Decoder[Any]]] = {}
         # By length of the timeout, of which there are few: so each queue is in the order in which its calls expire, and
         # one timer serves it. Calls that were answered stay until they come to the front.
@@ -134,6 +139,16 @@ class Rpc:
         """From now on serve this method and leave everything else without an answer, as a node does that is off."""
         self._methods = {name: self._methods[name]}
         self._silent = True
+
+    def hold_all_but(self, name: str) -> None:
+        """Keep the calls of all other methods from their handlers until :meth:`release`."""
+        self._held, self._never_held = [], name
+
+    def release(self) -> None:
+        """Serve the calls that were held, in their order, and all later ones."""
+        held, self._held = self._held, None
+        for sender, payload in held or ():
+            self._on_message(sender, payload)
 
     def notify(self, peer: str, method: Method[P, Any], params: P | msgspec.Raw) -> None:
         """Send without expecting an answer."""
@@ -219,6 +234,10 @@ class Rpc:
                 return
             if entry is None:
                 responder.refuse("no-method", name)
+                return
+            if self._held is not None and name != self._never_held:
+                if len(self._held) < HELD_MAX:
+                    self._held.append((sender, payload))
                 return
             if kind == REQUEST and not self._is_new(sender, call_id):
                 return

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, Final
 
@@ -115,8 +115,10 @@ def deploy(
     slow: SlownessConfig | None = None,
     capacity: Capacity | None = None,
     regions: Sequence[dict[str, Any]] = (),
+    disks: Mapping[str, int | None] | None = None,
 ) -> list[NodeConfig]:
-    """Add and start every node but the clients, which belong to whoever simulates the load."""
+    """Add and start every node but the clients, which belong to whoever simulates the load. ``disks`` has the sizes of
+    the nodes' disks, by role."""
     made = configs(
         simulation.seed, nodes if nodes is not None else peers(), timing, plant, scrub, archive, limits, format, slow
     )
@@ -124,11 +126,13 @@ def deploy(
         made = [msgspec.structs.replace(config, capacity=capacity) for config in made]
     if regions:
         made = [msgspec.structs.replace(config, regions=tuple(Region(**one) for one in regions)) for config in made]
-    start(simulation, run_node, made)
+    start(simulation, run_node, made, disks)
     return made
 
 
-def start(simulation: Simulation, run_node: RunNode, made: list[NodeConfig]) -> None:
+def start(
+    simulation: Simulation, run_node: RunNode, made: list[NodeConfig], disks: Mapping[str, int | None] | None = None
+) -> None:
     """Add and start the nodes of these configurations, but for the clients."""
     for config in sorted(made, key=lambda config: config.role != objects.ROLE):  # the store before those that use it
         for peer, seconds in config.latencies().items():
@@ -137,6 +141,8 @@ def start(simulation: Simulation, run_node: RunNode, made: list[NodeConfig]) -> 
             simulation.add_node(config.name, lambda world: objects.serve(world, simulation))
         elif config.role != "client":
             simulation.add_node(config.name, _factory(run_node, config))
+        if disks is not None and (size := disks.get(config.role)):
+            simulation.nodes[config.name].disk.memory.size = size
 
 
 def grow(simulation: Simulation, run_node: RunNode, made: list[NodeConfig], added: Sequence[Peer]) -> None:
@@ -149,7 +155,7 @@ def grow(simulation: Simulation, run_node: RunNode, made: list[NodeConfig], adde
             if config.peer(peer.name) is None:
                 config.peers.append(peer)
         made.append(msgspec.structs.replace(like, name=peer.name, az=peer.az, rack=peer.rack, listen=peer.address))
-        start(simulation, run_node, made[-1:])
+        start(simulation, run_node, made[-1:], {"storage": simulation.nodes[like.name].disk.memory.size})
         for config in region:
             if config.role == "autoadmin":
                 _introduce(simulation, config.name, peer)

@@ -94,7 +94,8 @@ class SimDisk:
         """Replace the disk with an empty one whose syncs work normally."""
         self._truth = None
         self._replaced.append(self.memory)
-        self.memory = MemoryDisk(sync_time=self._sync_time)
+        size, self.memory = self.memory.size, MemoryDisk(sync_time=self._sync_time)
+        self.memory.size = size
 
     def close(self) -> None:
         """Close the SQLite databases that any incarnation of the node left open, including those on replaced disks."""

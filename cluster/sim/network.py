@@ -1,8 +1,11 @@
-"""The simulated network: datagrams between named nodes, late, lost, doubled and out of order as one seed decides.
+"""The simulated network: datagrams between named nodes, late, lost, doubled, damaged and out of order by a seed.
 
 Each direction of each pair has its own state. Messages of one direction arrive in the order they were sent, as over one
 TCP connection, unless the profile reorders; a cut swallows what is sent and what is under way, without a word to either
 side.
+
+Only a message that is to be damaged is put into a frame (:mod:`cluster.wire.frames`), as real nodes do with all: a
+sound frame would give back the same bytes.
 """
 
 from __future__ import annotations
@@ -17,10 +20,14 @@ from typing import Final, NamedTuple
 import google_crc32c
 
 from cluster.sim.loop import Life, NodeEnded, SimLoop
+from cluster.wire import frames
 
 _stamp = struct.Struct(">d").pack
 _extend = google_crc32c.extend
 _DUPLICATE_DELAY_S: Final = 0.01
+
+Deliver = Callable[[str, bytes], None]
+"""``deliver(sender, data)``."""
 
 
 class LinkProfile(NamedTuple):
@@ -35,6 +42,8 @@ class LinkProfile(NamedTuple):
     """A message that is reordered comes up to this much later, overtaken by others."""
     byte_s: float = 0.0
     """Each byte of a message keeps the link busy for so long."""
+    byte_damage: float = 0.0
+    """The probability that a byte is hit. A message with any such byte arrives with one bit flipped."""
 
 
 @dataclass(slots=True)
@@ -46,19 +55,23 @@ class NetworkCounters:
     lost: int = 0
     cut: int = 0
     duplicated: int = 0
+    damaged: int = 0
     unreachable: int = 0
     """Messages for a node that was not running."""
 
 
 class SimEndpoint:
-    """A named receiver of messages on the simulated network, valid until its node stops."""
+    """A named receiver of messages on the simulated network, valid until its node stops.
 
-    __slots__ = ("deliver", "life", "name")
+    Damaged messages go to ``deliver_damaged``, each in its frame. They are lost if there is no such function."""
 
-    def __init__(self, name: str, life: Life | None, deliver: Callable[[str, bytes], None]) -> None:
+    __slots__ = ("deliver", "deliver_damaged", "life", "name")
+
+    def __init__(self, name: str, life: Life | None, deliver: Deliver, deliver_damaged: Deliver | None = None) -> None:
         self.name = name
         self.life = life
         self.deliver = deliver
+        self.deliver_damaged = deliver_damaged
 
 
 class _Link:
@@ -89,7 +102,7 @@ class SimNetwork:
         self.fingerprint = 0
         """A checksum over every message delivered: when, from whom, to whom, what."""
         self.watch: Callable[[float, str, str, bytes], None] | None = None
-        """Called for every message delivered: true time, sender, receiver, payload."""
+        """Called for every sound message delivered: true time, sender, receiver, payload."""
         self._arrival = self._arrive
 
     def attach(self, endpoint: SimEndpoint) -> None:
@@ -181,7 +194,7 @@ class SimNetwork:
         if link.cuts:
             counters.cut += 1
             return
-        delay_s, jitter_s, loss, duplicate, reorder, reorder_s, byte_s = link.profile or self.default
+        delay_s, jitter_s, loss, duplicate, reorder, reorder_s, byte_s, byte_damage = link.profile or self.default
         if loss and rng.random() < loss:
             counters.lost += 1
             return
@@ -194,37 +207,50 @@ class SimNetwork:
             if arrival < link.last_arrival:
                 arrival = link.last_arrival
             link.last_arrival = arrival
+        if byte_damage and rng.random() > (1 - byte_damage) ** len(payload):
+            counters.damaged += 1
+            loop.post(arrival, (self._arrival, link, self._damaged_frame(payload), True), loop.harness)
+            return
         loop.post(arrival, (self._arrival, link, payload), loop.harness)
         if duplicate and rng.random() < duplicate:
             counters.duplicated += 1
             again = arrival + rng.random() * _DUPLICATE_DELAY_S
             loop.post(again, (partial(self._arrive_again, self._endpoints.get(target)), link, payload), loop.harness)
 
+    def _damaged_frame(self, payload: bytes) -> bytes:
+        """The frame in which a real node would send a message, with one bit of the message flipped afterwards."""
+        frame = bytearray(frames.encode(frames.MESSAGE, payload))
+        byte, bit = divmod(self._rng.randrange(8 * len(payload)), 8)
+        frame[frames.HEADER_BYTES + byte] ^= 1 << bit
+        return bytes(frame)
+
     def _arrive_again(self, endpoint: SimEndpoint | None, link: _Link, payload: bytes) -> None:
         """Deliver a duplicate, unless the node has restarted: real nodes write a message to one connection only."""
         if self._endpoints.get(link.target) is endpoint:
             self._arrive(link, payload)
 
-    def _arrive(self, link: _Link, payload: bytes) -> None:
+    def _arrive(self, link: _Link, payload: bytes, damaged: bool = False) -> None:
         endpoint = self._endpoints.get(link.target)
         if link.cuts:
             self.counters.cut += 1
         elif endpoint is None:
             self.counters.unreachable += 1
+        elif (deliver := endpoint.deliver_damaged if damaged else endpoint.deliver) is None:
+            self.counters.lost += 1
         else:
             self.counters.delivered += 1
             loop = self._loop
             self.fingerprint = _extend(self.fingerprint, _stamp(loop.now_s) + link.name + payload)
-            if self.watch is not None:
+            if self.watch is not None and not damaged:
                 self.watch(loop.now_s, link.source, link.target, payload)
             life = endpoint.life
             if life is None:
-                endpoint.deliver(link.source, payload)
+                deliver(link.source, payload)
             elif life.halted:
-                loop.hold_back(life, endpoint.deliver, link.source, payload)
+                loop.hold_back(life, deliver, link.source, payload)
             else:  # in the node's own context: what it starts is the node's, what escapes its bug
                 try:
-                    life.context.run(endpoint.deliver, link.source, payload)
+                    life.context.run(deliver, link.source, payload)
                 except NodeEnded:
                     return
                 except Exception as error:

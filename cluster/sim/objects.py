@@ -1,4 +1,4 @@
-"""The simulated region's object store: an S3 of the simulated network, that can be cut off and lose its power.
+"""The simulated region's object store: an S3 of the simulated network, that can be cut off, fill up and lose its power.
 
 It is a node like any other, with a disk of its own; what it acknowledged is durable. A request travels to it and the
 answer back, each on its own link; where one is cut, or the store is down, the caller hears nothing and gives up.
@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.core.backups import room
 from cluster.sim.network import SimEndpoint
-from cluster.world import ObjectFailed
+from cluster.world import ObjectFailed, ObjectStoreFull
 
 if TYPE_CHECKING:
     from cluster.sim.simulation import SimNode, Simulation
@@ -32,12 +33,18 @@ class SimObjects:
 
     async def put(self, name: str, data: bytes) -> None:
         node = await self._arrive("put", name, len(data))
-        log = node.disk.memory.log
+        disk = node.disk.memory
         await self._world.loop.after(node.disk.charge(1))
         if node.state != "running":
             await self._silence("put", name, ANSWER_TIMEOUT_S)
-        log.write_small(name, data)
+        lack = ""
+        if disk.fits(len(data) + room.reserve(name, disk.size)):  # quicker than measuring the free space
+            disk.log.write_small(name, data)
+        else:
+            lack = room.lack_of_room(name, len(data), *disk.space())
         await self._return("put", name, 0)
+        if lack:
+            raise ObjectStoreFull(f"put {name}: {room.FULL_CODE}: {lack}")
 
     async def get(self, name: str) -> bytes | None:
         node = await self._arrive("get", name, 0)

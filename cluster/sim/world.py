@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Coroutine
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
@@ -15,6 +16,7 @@ from cluster.sim.network import SimEndpoint, SimNetwork
 from cluster.sim.objects import ROLE, SimObjects
 from cluster.sim.probes import LOST
 from cluster.sim.streams import StreamHub
+from cluster.wire.frames import FrameError, FrameReader
 from cluster.world import (
     DiskFailed,
     ListeningSocket,
@@ -57,6 +59,7 @@ class SimWorld:
         self.objects: ObjectStore | None = SimObjects(simulation, self) if ROLE in simulation.nodes else None
         self.object_files: ObjectFiles | None = None  # the simulated store is no process: see cluster/sim/objects.py
         self.on_disk_failed: Callable[[str], None] = self.exit
+        self.frame_reader: Callable[[], FrameReader] = FrameReader
         self._offload_rng = Random(seed + "/offload")
 
     def check_alive(self) -> None:
@@ -134,7 +137,18 @@ class SimWorld:
 
     def on_message(self, handler: MessageHandler) -> None:
         self.check_alive()
-        self._network.attach(SimEndpoint(self.name, self.life, handler))
+        self._network.attach(SimEndpoint(self.name, self.life, handler, partial(self._read_damaged, handler)))
+
+    def _read_damaged(self, handler: MessageHandler, sender: str, data: bytes) -> None:
+        """Read a damaged frame with the code of real nodes. Those also close the connection, and make a new one."""
+        self.event("message-damaged", sender=sender)
+        try:
+            frames = self.frame_reader().feed(data)
+        except FrameError as error:
+            self.event("message-refused", sender=sender, why=str(error))
+            return
+        for frame in frames:
+            handler(sender, frame.payload)
 
     async def listen(self, port: int, factory: Callable[[], asyncio.Protocol]) -> ListeningSocket:
         self.check_alive()

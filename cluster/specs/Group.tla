@@ -1,6 +1,6 @@
 ------------------------------- MODULE Group -------------------------------
-(* One replication group: Paxos on logs, in primary order, with voters that change and log replicas that stand in for
-   them.  The code is cluster/core/paxos; group.py has the theory.
+(* One replication group: Paxos on logs, in primary order, with voters that change, log replicas that stand in for
+   them, and the archive.  The code is cluster/core/paxos; group.py has the theory.
 
    An entry is <<ballot, configuration>>: the ballot of the leader that proposed it, and the number of the
    configuration that is active from it on, which is the one before unless the entry is a change.  (slot, ballot)
@@ -32,9 +32,12 @@ VARIABLES
   lost,            \* replicas that lost their memory
   leads,           \* by ballot: its leader's log; empty before there is one
   commit,          \* by ballot: how much of it is decided
-  trimmed          \* by replica: it dropped the slots up to here
+  trimmed,         \* by replica: it dropped the slots up to here
+  archived         \* the log that the archive holds
 
-vars == <<promised, log, lost, leads, commit, trimmed>>
+vars == <<promised, log, lost, leads, commit, trimmed, archived>>
+
+Archive == FALSE   \* whether there is one; a case may say otherwise
 
 Ballots == 1..BallotMax
 LogReplicas == Replicas \cap {l1, l2}
@@ -42,6 +45,7 @@ Storage == Replicas \ LogReplicas
 Zone(r) == CASE r \in {s1, l1} -> "a" [] r \in {s2, l2} -> "b" [] OTHER -> "c"
 Bug(name) == name \in Bugs
 Max(S) == CHOOSE n \in S : \A m \in S : m <= n
+Min(S) == CHOOSE n \in S : \A m \in S : n <= m
 
 (* --- logs --- *)
 
@@ -64,10 +68,12 @@ OnStorage(Q, c) == \A V \in Configs[c] : Q \cap V \cap Storage # {}
 
 (* --- phase 1 --- *)
 
-(* Whether q can lead with the log that r promised: as a storage voter, and where it has what r dropped. *)
+(* Whether q can lead with the log that r promised: as a storage voter, and where it has what r dropped, or reads
+   that from the archive (cluster/node/archive/missing_log.py). *)
 CanLead(q, r) ==
   /\ q \in Storage \cap Voters(Active(log[r]))
-  /\ trimmed[r] > 0 => Holds(log[q], log[r], trimmed[r])
+  /\ \/ Holds(log[q], log[r], trimmed[r])
+     \/ Holds(archived, log[r], trimmed[r]) /\ ~Bug("IgnoreArchive")
 
 (* The greatest of the logs promised becomes the leader's, whole, and opens with an entry of the new ballot.  A
    promise more than needed would only keep its giver from lower ballots. *)
@@ -80,7 +86,7 @@ Elect(b, Q) ==
        /\ Majority(Q, Active(log[r])) /\ \A other \in Q \ {q, r} : ~Majority(Q \ {other}, Active(log[r]))
        /\ leads' = [leads EXCEPT ![b] = Append(log[r], <<b, Active(log[r])>>)]
   /\ promised' = [r \in Replicas |-> IF r \in Q THEN b ELSE promised[r]]
-  /\ UNCHANGED <<log, lost, commit, trimmed>>
+  /\ UNCHANGED <<log, lost, commit, trimmed, archived>>
 
 (* --- phase 2 --- *)
 
@@ -103,7 +109,7 @@ Extend(b, entry) ==
   /\ Len(l) <= SlotMax
   /\ leads' = [leads EXCEPT ![b] = l]
   /\ commit' = [commit EXCEPT ![b] = Decided(b, l, s1, 0)]
-  /\ UNCHANGED <<promised, log, lost, trimmed>>
+  /\ UNCHANGED <<promised, log, lost, trimmed, archived>>
 
 Propose(b) == Writes /\ leads[b] # <<>> /\ Extend(b, <<b, Active(leads[b])>>)
 
@@ -122,26 +128,43 @@ Accept(r, b, n) ==
   /\ promised' = [promised EXCEPT ![r] = b]
   /\ log' = [log EXCEPT ![r] = IF Holds(@, leads[b], n) THEN @ ELSE SubSeq(leads[b], 1, n)]
   /\ commit' = [commit EXCEPT ![b] = Decided(b, leads[b], r, n)]
-  /\ UNCHANGED <<lost, leads, trimmed>>
+  /\ UNCHANGED <<lost, leads, trimmed, archived>>
 
-(* --- disks, and what log replicas let go --- *)
+(* --- disks, the archive, and what log replicas let go --- *)
 
 Drop(r, promise) ==
   /\ promised' = [promised EXCEPT ![r] = promise]
   /\ log' = [log EXCEPT ![r] = <<>>]
   /\ trimmed' = [trimmed EXCEPT ![r] = 0]
-  /\ UNCHANGED <<leads, commit>>
+  /\ UNCHANGED <<leads, commit, archived>>
 
 Lose(r) == r \notin lost /\ Cardinality(lost) < LossesMax /\ lost' = lost \cup {r} /\ Drop(r, 0)
 
-(* A log replica drops what is decided and on the disks of all storage voters, as the leader knows it. *)
+(* The next decided entry is archived, at any time or never.  What is there is never overwritten. *)
+Upload(b) ==
+  /\ Archive /\ Len(archived) < IF Bug("ArchiveUndecided") THEN Len(leads[b]) ELSE commit[b]
+  /\ archived' = Append(archived, leads[b][Len(archived) + 1])
+  /\ UNCHANGED <<promised, log, lost, leads, commit, trimmed>>
+
+(* The function droppable of standing_in.py, for the leader of b.  It takes any of the storage voters for well, and has
+   trimmed its own log to any base: beyond the archive's end, too, as it does when the archive is away for long. *)
+Droppable(b) ==
+  LET voters == Storage \cap Voters(Active(leads[b]))
+      Acked(q) == Max({n \in 0..Len(leads[b]) : Holds(log[q], leads[b], n)})
+      OnAll(Q) == Min({Acked(q) : q \in Q})
+      everybody == IF Bug("TrimWhatOthersLack") THEN commit[b] ELSE OnAll(voters)
+      end == IF Bug("TrimUnarchived") THEN commit[b] ELSE Len(archived)
+  IN IF ~Archive THEN {everybody}
+     ELSE {Max({Min({everybody, Max({end, base})}), Min({OnAll(well), end, base})})
+             : well \in SUBSET voters \ {{}}, base \in 0..commit[b]}
+
+(* A log replica drops what its leader allows, as far as that is decided. *)
 Trim(r) ==
   /\ Writes /\ promised[r] \in Ballots
-  /\ LET b == promised[r]
-         OnAll(n) == \A q \in Storage \cap Voters(Active(leads[b])) : Holds(log[q], leads[b], n)
-         n == Max({0} \cup {m \in 1..commit[b] : OnAll(m) \/ Bug("TrimWhatOthersLack")})
-     IN n > trimmed[r] /\ Holds(log[r], leads[b], n) /\ trimmed' = [trimmed EXCEPT ![r] = n]
-  /\ UNCHANGED <<promised, log, lost, leads, commit>>
+  /\ LET b == promised[r] IN \E allowed \in Droppable(b) :
+       LET n == Min({allowed, commit[b]}) IN
+       n > trimmed[r] /\ Holds(log[r], leads[b], n) /\ trimmed' = [trimmed EXCEPT ![r] = n]
+  /\ UNCHANGED <<promised, log, lost, leads, commit, archived>>
 
 (* A log replica is removed once a configuration without it is decided; then it answers nobody. *)
 Retire(r) ==
@@ -153,7 +176,7 @@ Retire(r) ==
 
 Next ==
   \/ \E b \in Ballots, Q \in SUBSET Replicas : Elect(b, Q)
-  \/ \E b \in Ballots : Propose(b) \/ \E c \in 1..Len(Configs) : Change(b, c)
+  \/ \E b \in Ballots : Propose(b) \/ Upload(b) \/ \E c \in 1..Len(Configs) : Change(b, c)
   \/ \E r \in Replicas, b \in Ballots : \E n \in 1..Len(leads[b]) : Accept(r, b, n)
   \/ \E r \in Replicas : Lose(r)
   \/ \E r \in LogReplicas : Trim(r) \/ Retire(r)
@@ -165,6 +188,7 @@ Init ==
   /\ leads = [b \in Ballots |-> <<>>]
   /\ commit = [b \in Ballots |-> 0]
   /\ trimmed = [r \in Replicas |-> 0]
+  /\ archived = <<>>
 
 Spec == Init /\ [][Next]_vars
 

@@ -15,13 +15,23 @@ from struct import Struct
 from typing import NamedTuple
 
 from cluster.store.batch import ALIGN_BYTES, HEADER, MAGIC, Batch, parse
-from cluster.store.page_vfs import FRAME_HEADER_BYTES, LOCK_PAGE, PAGE_BYTES, WAL_HEADER_BYTES, WAL_SUFFIX
+from cluster.store.page_vfs import (
+    FRAME_HEADER_BYTES,
+    LOCK_PAGE,
+    PAGE_BYTES,
+    RESERVED_BYTES,
+    WAL_HEADER_BYTES,
+    WAL_SUFFIX,
+)
 from cluster.store.recovery import segment_number
 
 FRAME = Struct(">IIII")
 """Of a -wal frame's header: page, size of the database after a commit (else 0), two salts."""
 SALTS = Struct(">II")
 WORD = Struct(">I")
+LARGEST_ROOT = slice(52, 56)
+"""In the header: zero unless the file has pointer maps, with which it can shrink."""
+MAP_EVERY = (PAGE_BYTES - RESERVED_BYTES) // 5 + 1
 TREE_PAGES = {
     2: "interior page of an index",
     5: "interior page of a table",
@@ -57,7 +67,7 @@ def tree_extents(group: str, main_name: str, main: bytes, wal: bytes) -> list[Ex
             return wal[at : at + PAGE_BYTES]
         return main[(number - 1) * PAGE_BYTES : number * PAGE_BYTES]
 
-    free = free_pages(page)
+    free, has_map = free_pages(page), any(page(1)[LARGEST_ROOT])
     found = []
     for number in range(1, len(main) // PAGE_BYTES + 1):
         if number == LOCK_PAGE:
@@ -66,12 +76,12 @@ def tree_extents(group: str, main_name: str, main: bytes, wal: bytes) -> list[Ex
         if number in newest:
             what, live = "replaced by a newer version in the -wal", False
         else:
-            what, live = describe(number, page(number), free)
+            what, live = describe(number, page(number), free, has_map)
         found.append(Extent(main_name, at, PAGE_BYTES, f"page {number}: {what}", live, (group,), number))
     earlier: dict[int, int] = {}
     for at, number in frames:
         if newest.get(number) == at:
-            what, live = describe(number, page(number), free)
+            what, live = describe(number, page(number), free, has_map)
         else:
             what, live = "replaced by a newer frame, or never committed", False
         text = f"page {number} in the -wal: {what}"
@@ -80,8 +90,10 @@ def tree_extents(group: str, main_name: str, main: bytes, wal: bytes) -> list[Ex
     return found
 
 
-def describe(number: int, page: bytes, free: frozenset[int]) -> tuple[str, bool]:
-    """Return a description of a SQLite page, and whether the page is in use."""
+def describe(number: int, page: bytes, free: frozenset[int], has_map: bool) -> tuple[str, bool]:
+    """Return a description of a SQLite page, and whether reading the tree needs the page."""
+    if has_map and number % MAP_EVERY == 2:
+        return "map of other pages' parents", False
     if number in free:
         return "on the free list", False
     start = 100 if number == 1 else 0

@@ -119,6 +119,7 @@ class Pool:
         *,
         connections_max: int = CONNECTIONS_MAX,
         preserved_bytes_max: int = PRESERVED_BYTES_MAX,
+        has_room: Callable[[int], bool] = lambda size: True,
     ) -> None:
         """Create a connection pool. Without the disk test ``prove``, an unreadable page always counts as corrupt."""
         self.files = files
@@ -127,6 +128,8 @@ class Pool:
         """Calls so far; a replica notes it, so that the least recently used is known."""
         self.preserved_bytes_max = preserved_bytes_max
         """Of the old values that one snapshot keeps in memory."""
+        self.has_room = has_room
+        """Whether so many more bytes of old values may go to disk."""
         self.scratch_numbers = count()
         self._connections_max = connections_max
         self._open: dict[str, Tree] = {}
@@ -194,6 +197,10 @@ class Tree:
         self.overgrown = False
         """Whether the last write calls for a checkpoint, whatever the size of the log: the tree is large, or its -wal
         is mostly old versions of a few pages."""
+        self.size_bytes = 0
+        self.free_bytes = 0
+        """Its part that deletions have left unused."""
+        self.can_shrink = True
         self._pool = pool
         self._lock = threading.RLock()
         self._connection_lock = threading.RLock()
@@ -395,6 +402,7 @@ class Tree:
             cursor.execute(PUT_META, (POSITION, position))
         image.flush()
         self._position = image.position = position
+        self.size_bytes, self.free_bytes = image.measure()
         wal, main = image.wal_bytes, image.main_bytes
         self.large = main > LARGE_BYTES
         self.overgrown = wal > OVERGROWN_BYTES and (wal > 4 * main or self.large)
@@ -421,9 +429,13 @@ class Tree:
                 for snapshot in wanting:
                     snapshot.preserve(key, old)
         for snapshot in self._snapshots[:]:
-            if snapshot.in_memory_bytes > self._pool.preserved_bytes_max:
-                with self._allowing_reads():
-                    snapshot.spill(partial(self._scratch_for, snapshot))
+            if snapshot.in_memory_bytes <= self._pool.preserved_bytes_max:
+                continue
+            if not self._pool.has_room(2 * snapshot.in_memory_bytes):  # they are in the -wal, too, for a moment
+                snapshot.expire("the disk is nearly full")
+                continue
+            with self._allowing_reads():
+                snapshot.spill(partial(self._scratch_for, snapshot))
 
     @_locked
     def checkpoint(self) -> int:
@@ -432,6 +444,14 @@ class Tree:
         if self._image is not None:  # a closed one has had its checkpoint, and opening it would close another
             self._checkpointed = self._image.checkpoint(self._allowing_reads)
         return self._checkpointed
+
+    @_locked
+    def shrink(self, size: int) -> None:
+        """Give up to ``size`` bytes of free pages back to the file system, as of the next checkpoint."""
+        image, before = self._session(), self.size_bytes
+        image.vacuum(size)
+        self.size_bytes, self.free_bytes = image.measure()
+        self.can_shrink = self.size_bytes < before or not self.free_bytes
 
     @contextmanager
     def _allowing_reads(self) -> Iterator[None]:
@@ -515,6 +535,7 @@ class Tree:
             replace_image(self._pool.files, old.name)
         replica = Tree(self._pool, old.name)
         replica._position = replica._checkpointed = position
+        replica.size_bytes, replica.free_bytes = self.size_bytes, self.free_bytes
         return replica
 
     def _end(self, how: str) -> None:
@@ -536,6 +557,7 @@ class Tree:
             raise ImageDamaged(f"{self.name} came back at position {image.position}, it was at {self._position}")
         self._position = image.position
         self._checkpointed = image.checkpointed
+        self.size_bytes, self.free_bytes = image.measure()
         self._pool.entered(self)
         return image
 

@@ -64,6 +64,10 @@ class Spilled:
         write_all(self._file.fileno(), data, offset)
         self.size = max(self.size, offset + len(data))
 
+    def truncate(self, size: int) -> None:
+        self._file.truncate(size)
+        self.size = size
+
     def read(self, offset: int, length: int) -> bytes:
         return os.pread(self._file.fileno(), length, offset)
 
@@ -92,7 +96,7 @@ class Content:
     """The state of an in-memory file: its visible bytes, its durable bytes, and its unsynced writes, oldest first.
 
     The durable bytes are usually implicit: the visible ones up to the synced size, less the unsynced overwrites. They
-    are copied only for a truncation or a fault, so a sync costs as much as was written, whatever the file's size.
+    are copied only for a fault or some truncations, so a sync costs as much as was written, whatever the file's size.
     """
 
     __slots__ = ("_data", "_durable", "_synced", "_undo", "copy", "lost_at", "pending", "synced_end")
@@ -186,6 +190,11 @@ class Content:
     def truncate(self, size: int) -> None:
         if self._durable is None and size == self.size:
             return  # SQLite does this in every checkpoint
+        if self._durable is None and isinstance(self._data, Spilled) and 0 < size < self.size:
+            self._undo.append((size, self.read(size, self.size - size)))  # a large B-tree shrinks in many steps
+            self._data.truncate(size)
+            self.pending.append((size, None, 0))
+            return
         self._part()
         if self.lost_at is not None and size <= self.lost_at:
             self.lost_at = None
@@ -204,7 +213,10 @@ class Content:
         self._undo.clear()
         for offset, data, zeros in self.pending[:count]:
             if data is None:
-                _cut(self._part(), offset)
+                if durable is None:
+                    self._synced = offset
+                else:
+                    _cut(durable, offset)
                 continue
             size = len(data) + zeros
             if durable is None:

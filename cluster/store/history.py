@@ -2,7 +2,8 @@
 
 An entry comes here once it is in a checkpoint, so no vote and no recovery rests on it: followers that lag, streams and
 the archive read it. One that is damaged or had to make room costs a snapshot, or a hole in the archive if the other
-replicas lack it, too. Every read checks the checksums of the whole batch.
+replicas lack it, too. Every read checks the checksums of the whole batch. Log replicas keep their decided entries here
+as well. They have no checkpoint, so those never make room.
 
 A segment that no vote needs is *retired*, and is deleted when no run is left in it. The few runs that keep a mostly
 dead segment alive are rewritten to the end of the log, as in TiKV's raft-engine. Memory holds a few numbers for each
@@ -27,6 +28,7 @@ from cluster.store.history_index import (
     INDEX_SUFFIX,
     MANIFEST,
     REWRITTEN,
+    STREAM_MARK,
     Batches,
     Manifest,
     Run,
@@ -35,6 +37,7 @@ from cluster.store.history_index import (
     decode_record,
     encode_file,
     encode_record,
+    held_bytes,
     index_name,
 )
 from cluster.store.recovery import RecoveredLog, Retired, SegmentFile, segment_name
@@ -127,6 +130,9 @@ class History:
     def segments(self) -> list[SegmentFile]:
         """The retired ones."""
         return [SegmentFile(segment_name(number), number, 0, set(), size) for number, size in self._sizes.items()]
+
+    def held_bytes(self) -> Counter[int]:
+        return held_bytes(self._runs)
 
     def live_bytes(self) -> Counter[int]:
         """By segment: the size of the entries that are kept in it."""
@@ -303,8 +309,9 @@ class History:
                 await self._offload(self._directory.remove, index_name(segment))
 
     async def give_up(self, segment: int) -> list[str]:
-        """Delete a retired segment with its runs. Returns their groups."""
-        groups = list(self._runs_in([segment]))
+        """Drop the runs of storage replicas in a retired segment, and delete it unless log replicas have any there.
+        Returns the groups."""
+        groups = [group for group in self._runs_in([segment]) if STREAM_MARK not in group]
         for group in groups:
             self._runs[group] = [run for run in self._runs[group] if run.segment != segment]
         await self.delete_dead()

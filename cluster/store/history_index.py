@@ -11,6 +11,8 @@ A file has a checksum over all its bytes and the store's id. None of this is nee
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Mapping
 from typing import Final, TypeVar
 
 import google_crc32c
@@ -18,6 +20,8 @@ import msgspec
 
 T = TypeVar("T")
 
+STREAM_MARK: Final = "~"
+"""Between the group's name and the replica's id, in the name of a log replica's records."""
 INDEX: Final = "~history"
 """In place of a group's name. Earlier releases take it for a log replica that has never been stated."""
 REWRITTEN: Final = "~rewritten"
@@ -55,6 +59,15 @@ SegmentIndex = dict[str, list[Run]]
 
 _encode = msgspec.msgpack.Encoder().encode
 _record = msgspec.msgpack.Decoder(tuple[int, tuple[str, Run | None], int])
+
+
+def held_bytes(runs: Mapping[str, list[Run]]) -> Counter[int]:
+    """By segment: the size of log replicas' entries. They are never given up, since no B-tree here has those writes."""
+    held: Counter[int] = Counter()
+    for stream in runs:
+        for run in runs[stream] if STREAM_MARK in stream else ():
+            held[run.segment] += run.size
+    return held
 
 
 def index_name(segment: int) -> str:

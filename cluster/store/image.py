@@ -216,6 +216,8 @@ class Image:
         connection.pragma("locking_mode", "EXCLUSIVE")
         # No rollback journal, ever: not even for the one page that the change to WAL mode writes.
         connection.pragma("journal_mode", "MEMORY" if new else "WAL")
+        if new:
+            connection.pragma("auto_vacuum", "INCREMENTAL")
         if unlogged:
             # Or a page that one transaction adds and frees would never be written, and so have no checksum.
             connection.pragma("secure_delete", 1)
@@ -254,6 +256,17 @@ class Image:
     @property
     def main_bytes(self) -> int:
         return self._main.xFileSize()
+
+    def measure(self) -> tuple[int, int]:
+        """The bytes of all pages and of the free ones, including what is only in the -wal so far."""
+        pragma = self.connection.pragma
+        return pragma("page_count") * PAGE_BYTES, pragma("freelist_count") * PAGE_BYTES
+
+    def vacuum(self, size: int) -> None:
+        """Move pages into the free ones, so that the next checkpoint shortens the file by up to ``size`` bytes. This
+        does nothing in an image from before format 8, which has no map of its pages' parents."""
+        self.connection.pragma("incremental_vacuum", max(1, size // PAGE_BYTES))
+        self.flush()
 
     def flush(self) -> None:
         """Hand a committed transaction to the operating system."""

@@ -10,6 +10,7 @@ Tests use it directly; ``cluster/sim`` builds its disks on it, charging virtual 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from math import inf
 from typing import Protocol
 
 from cluster.store.content import Content, FileCopy
@@ -43,13 +44,16 @@ class MemoryDisk:
     ``fail_reads``, ``fail_writes`` and ``fail_syncs`` make the next operations raise :class:`DiskFailed`, ``read_only``
     all that would change anything, until :meth:`works`; ``fail_one_sync`` only the next sync. What a failed sync was to
     save is lost, although a later one succeeds. ``synced_bytes`` and ``syncs`` count what became durable and how often.
-    Creation, removal, renaming and ``write_small`` are durable at once.
+    Creation, removal, renaming and ``write_small`` are durable at once. A write beyond the disk's ``size`` fails.
     """
 
     def __init__(
         self, *, sync_time: SyncTime | None = None, log_copies: Copies | None = None, page_copies: Copies | None = None
     ) -> None:
         self.sync_time = sync_time
+        self.size = DISK_BYTES
+        self._used_at_most: float = inf
+        """Adding up all files at each write would be slow, so that is done only when this estimate reaches the size."""
         self.works()
         self.synced_bytes = 0
         self.failed_syncs = 0
@@ -62,6 +66,7 @@ class MemoryDisk:
     def crash(self, rng: Rng | None = None) -> None:
         """Cut the power: unsynced bytes are lost (all, or by sector as ``rng`` says), open handles are dead."""
         self.life += 1
+        self._used_at_most = inf  # truncations may be lost
         for directory in (self.log.contents, self.pages.contents):
             for name in sorted(directory):
                 directory[name].crash(rng)
@@ -83,8 +88,25 @@ class MemoryDisk:
 
     def space(self) -> Space:
         """Return the disk's free and total bytes."""
-        bytes_max = DISK_BYTES if self._bytes_max is None else self._bytes_max
-        return Space(max(0, bytes_max - self.used()), DISK_BYTES)
+        return Space(max(0, self._limit() - self.used()), self.size)
+
+    def fits(self, count: int) -> bool:
+        """Whether so many more bytes fit beside the files, and beside whatever :meth:`fill` has taken."""
+        return self._is_within(self._limit(), count)
+
+    def _limit(self) -> int:
+        return self.size if self._bytes_max is None else min(self._bytes_max, self.size)
+
+    def _is_within(self, limit: int, count: int) -> bool:
+        if self._used_at_most + count > limit:
+            self._used_at_most = self.used()
+        return self._used_at_most + count <= limit
+
+    def allocate(self, count: int) -> None:
+        """Account for bytes by which a file is about to grow. Raises :class:`DiskFailed` if they exceed the size."""
+        if not self._is_within(self.size, count):
+            raise DiskFailed("no space left on the disk")
+        self._used_at_most += count
 
     def sync_fails(self) -> bool:
         """Whether the sync that is under way fails."""
@@ -178,6 +200,7 @@ class MemoryLogFile:
 
     def append(self, data: bytes, zeros: int = 0) -> None:
         self._check(growing=True)
+        self._disk.allocate(len(data) + zeros)
         self._content.write(self._content.size, data, zeros)
 
     async def sync(self) -> None:
@@ -244,6 +267,7 @@ class MemoryLogDirectory(MemoryFiles):
 
     def write_small(self, name: str, data: bytes) -> None:
         self._disk.check_new_file()
+        self._disk.allocate(len(data))
         if self._disk.sync_fails():
             raise DiskFailed("fdatasync failed: injected")
         (self.contents.get(name) or self._make(name)).replace(data)
@@ -271,7 +295,10 @@ class MemoryPageFile:
         return self._content.read(offset, length)
 
     def write(self, offset: int, data: bytes) -> None:
-        self._check(growing=offset + len(data) > self._content.size)
+        growth = offset + len(data) - self._content.size
+        self._check(growing=growth > 0)
+        if growth > 0:
+            self._disk.allocate(growth)
         self._content.write(offset, bytes(data))
 
     def truncate(self, size: int) -> None:

@@ -21,7 +21,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from cluster.world import ObjectFailed
+from cluster.core.backups.room import means_full
+from cluster.world import ObjectFailed, ObjectStoreFull
 
 REASON_MAX = 500
 
@@ -132,7 +133,9 @@ class _Failures:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
         if isinstance(error, Exception) and not isinstance(error, FileNotFoundError):
-            raise ObjectFailed(f"{self._said}: {reason(error)}") from error
+            why = reason(error)
+            failure = ObjectStoreFull if means_full(why) else ObjectFailed
+            raise failure(f"{self._said}: {why}") from error
 
 
 def reason(error: Exception) -> str:

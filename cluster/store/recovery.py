@@ -218,7 +218,9 @@ def recover(directory: LogDirectory, store: int, *, fresh: bool, retired: Retire
     for name in names:
         # Segments below the floor are left over, and may be many if the list of the retired ones is lost.
         found += [place for place in _scan(directory, name, store) if not place.is_below(floor)]
-    result = _Judge(state, fresh, floor).judge(found)
+    # Only the state file knows where the log begins: later segments may have been deleted without being retired.
+    first_expected = floor if state is not None or fresh else 0
+    result = _Judge(state, fresh, first_expected).judge(found)
     if state_damage is not None:
         result.damage.append(state_damage)
     _settle(directory, names, result)

@@ -127,7 +127,12 @@ class TreeView:
             self._scratch.fill(0, [(key, _encode(preserved[key])) for key in new])
             self._spilled_bytes += sum(_weight(key, preserved[key]) for key in new)
         except (ImageDamaged, DiskFailed) as error:
-            self._failure = f"the rows that were overwritten meanwhile could not be kept: {error}"
+            self.expire(str(error))
+        self._forget_preserved()
+
+    def expire(self, why: str) -> None:
+        """Keep no more old values. The next read raises :class:`SnapshotExpired`."""
+        self._failure = f"the rows that were overwritten meanwhile could not be kept: {why}"
         self._forget_preserved()
 
     def _forget_preserved(self) -> None:

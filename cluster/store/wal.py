@@ -45,28 +45,14 @@ from cluster.store.recovery import (
     segment_name,
     sound_bytes,
 )
-from cluster.world import DiskFailed, LogDirectory, LogFile, Space
+from cluster.world import DiskFailed, LogDirectory, LogFile
 
 MARK_INTERVAL_S = 0.25
 MARK_INTERVALS_MAX = 8
 """Under steady writing the mark is written every so many intervals only: each costs two syncs beside the log's."""
 
-RESERVE = 16
-"""A node stops writing when less than this part of its disk is free. That is room for its next life, which states every
-group's hard state once more before older log can go."""
-ROOM_TO_RETURN = 8
-"""One that stopped for want of room returns when this part is free, lest it stop again at once."""
-
 NO_SLOT = 1 << 62
 _pack = ENTRY.pack
-
-
-def lack_of_room(space: Space, part: int) -> str:
-    """Return a "disk is full" message if less than 1/``part`` of the disk is free, else an empty string."""
-    free, size = space
-    if free * part >= size:
-        return ""
-    return f"the disk is full: {free >> 10:,} of {size >> 10:,} KiB are free, {size // part >> 10:,} are needed"
 
 
 async def _inline(function: Callable[..., Any], *args: Any) -> Any:
@@ -139,6 +125,8 @@ class Wal:
         self._bodies: list[bytes] = []
         self._touched: list[_Chain] = []
         self._appended = 0
+        self.written_bytes = 0
+        """In this life."""
         self._durable = 0
         self._sequence = recovery.durable
         """Sequence of the last batch written."""
@@ -326,6 +314,7 @@ class Wal:
         """Record where the pending records were written."""
         segment = self._segments[-1]
         segment.bytes = end = self._file.size
+        self.written_bytes += end - offset
         for chain in self._touched:
             chain.is_touched = False
             segment.groups.add(chain.group)
@@ -498,13 +487,17 @@ class Wal:
             if state == self._state():
                 self._unmarked.clear()
 
-    async def keep_marked(self, sleep: Callable[[float], Awaitable[None]], interval_s: float = MARK_INTERVAL_S) -> None:
+    async def keep_marked(
+        self,
+        sleep: Callable[[float], Awaitable[None]],
+        interval_s: float = MARK_INTERVAL_S,
+        on_mark: Callable[[], None] = lambda: None,
+    ) -> None:
         """Persist the log's synced high-water mark when writes pause for ``interval_s``, and periodically under steady
         writes. Sleeps while the mark is current. The host runs this as a background task.
 
         Until a synced batch is marked (by the next batch, or by this), bit rot in it would pass for a torn tail; until
-        this mark, so would a truncated file. Ends by :class:`DiskFailed`, also where the disk is nearly full: the log
-        itself is then as good as before.
+        this mark, so would a truncated file. Ends by :class:`DiskFailed`.
         """
         while True:
             await self._unmarked.wait()
@@ -514,8 +507,7 @@ class Wal:
                 await sleep(interval_s)
                 intervals += 1
             await self.mark()
-            if lacking := lack_of_room(self._directory.space(), RESERVE):
-                raise DiskFailed(lacking)
+            on_mark()
 
     async def close(self) -> None:
         """Sync the log, persist its high-water mark and close it, for a clean stop. Skipping this loses no data."""

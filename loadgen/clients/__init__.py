@@ -1,4 +1,6 @@
-"""The clients that target files can name without a plug-in. Each is a file with a ``StoreClient``, and a line here.
+"""The built-in clients of databases, caches and queues, which target files can name without a plug-in.
+
+Each is a file with a ``StoreClient``, and a line here.
 
 Drivers are extras, so a client imports its own only when it connects.
 """

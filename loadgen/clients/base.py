@@ -1,4 +1,4 @@
-"""What the shipped clients have in common."""
+"""The base class of the built-in clients of data stores, and the types in which they describe a server to an audit."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Greeting(NamedTuple):
 
 
 class Login(NamedTuple):
-    """Empty fields stand for the client's defaults."""
+    """The user, password and database for logging in to a server. Empty fields stand for the client's defaults."""
 
     user: str = ""
     password: str = ""
@@ -38,7 +38,7 @@ class Login(NamedTuple):
 
 
 class Container(NamedTuple):
-    """What a server's container says about its logins."""
+    """The environment and command of a server's container, from which its logins are inferred."""
 
     variable: Callable[[str], str]
     """Reads its environment; empty for a variable that is not set."""
@@ -73,7 +73,7 @@ class Volatile(NamedTuple):
 
 
 class Usage(NamedTuple):
-    """What applications have done with a server that can be a cache, a queue or a store."""
+    """Evidence of how applications use a server, which tells whether it is a cache, a queue or a store."""
 
     queue_commands: tuple[str, ...] = ()
     """The commands that it has received which hand out jobs, or add them."""
@@ -88,7 +88,7 @@ class Usage(NamedTuple):
 
 
 class Consumer(NamedTuple):
-    """A connection that takes jobs."""
+    """A worker's connection to a queue server, over which it takes jobs."""
 
     address: str
     port: int = 0
@@ -97,7 +97,7 @@ class Consumer(NamedTuple):
 
 
 class StoreClient(Client):
-    """A client, with all that an audit needs to know about its server."""
+    """The base class of the shipped clients, with all that an audit needs to know about their servers."""
 
     name: ClassVar[str]
     """The kind of store, in an audit's results."""

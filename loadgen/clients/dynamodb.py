@@ -1,4 +1,7 @@
-"""Any DynamoDB endpoint, through botocore. It never uses the AWS credentials of the environment."""
+"""The built-in load client for any DynamoDB endpoint, through botocore.
+
+It never uses the AWS credentials of the environment.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +32,8 @@ def _session() -> Any:
 
 
 class DynamoDB(StoreClient):
+    """The shipped client for DynamoDB endpoints."""
+
     name = "dynamodb"
     driver = "botocore.session"
     extra = "dynamodb"

@@ -1,4 +1,4 @@
-"""etcd 3.4 or newer, through etcd3gw."""
+"""The built-in load client for etcd 3.4 or newer, through etcd3gw."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ REFUSALS = ("etcdserver: too many requests", "etcdserver: permission denied", "r
 
 
 class Etcd(StoreClient):
+    """The shipped client for etcd."""
+
     name = "etcd"
     driver = "etcd3gw.client"
     extra = "etcd"

@@ -1,4 +1,4 @@
-"""Memcached, through pymemcache."""
+"""The built-in load client for Memcached, through pymemcache."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from loadgen.clients.base import PING, TIMEOUT_S, Greeting, StoreClient
 
 
 class Memcached(StoreClient):
+    """The shipped client for Memcached."""
+
     name = "memcached"
     driver = "pymemcache"
     extra = "memcached"

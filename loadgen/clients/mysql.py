@@ -1,4 +1,4 @@
-"""MySQL and MariaDB, through PyMySQL."""
+"""The built-in load client for MySQL and MariaDB, through PyMySQL."""
 
 from __future__ import annotations
 
@@ -44,6 +44,8 @@ def _tls_context() -> ssl.SSLContext:
 
 
 class MySQL(SqlClient):
+    """The shipped client for MySQL and MariaDB."""
+
     name = "mysql"
     driver = "pymysql"
     extra = "mysql"

@@ -1,4 +1,4 @@
-"""PostgreSQL, through psycopg."""
+"""The built-in load client for PostgreSQL, through psycopg."""
 
 from __future__ import annotations
 
@@ -31,6 +31,8 @@ ASYNCHRONOUS_LOGINS = """SELECT concat(coalesce('role ' || rolname, 'all roles')
 
 
 class PostgreSQL(SqlClient):
+    """The shipped client for PostgreSQL."""
+
     name = "postgres"
     driver = "psycopg"
     extra = "postgresql"

@@ -1,4 +1,4 @@
-"""RabbitMQ, through pika, with publisher confirms and manual acknowledgements."""
+"""The built-in load client for RabbitMQ, through pika, with publisher confirms and manual acknowledgements."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ NO_TRANSIENT_QUEUES = (
 
 
 class RabbitMQ(StoreClient):
+    """The shipped client for RabbitMQ."""
+
     name = "rabbitmq"
     driver = "pika"
     extra = "rabbitmq"

@@ -1,4 +1,4 @@
-"""Redis and Valkey, through redis-py."""
+"""The built-in load client for Redis and Valkey, through redis-py."""
 
 from __future__ import annotations
 
@@ -41,6 +41,8 @@ REFUSAL = re.compile(r"(OOM )?command not allowed when|MISCONF|NOREPLICAS|(MASTE
 
 
 class Redis(StoreClient):
+    """The shipped client for Redis and Valkey."""
+
     name = "redis"
     driver = "redis"
     extra = "redis"

@@ -14,7 +14,10 @@ _creating = threading.Lock()
 
 
 class SqlClient(StoreClient):
-    """Its class attributes are the dialect, which ``blackstart isolation`` uses too."""
+    """The base class of the shipped clients for SQL databases.
+
+    Its class attributes are the dialect, which ``blackstart isolation`` uses too.
+    """
 
     has_table = True
     connection: Any

@@ -1,1 +1,1 @@
-"""Transactions on PostgreSQL, MySQL and MariaDB, for ``blackstart isolation``."""
+"""Runs concurrent transactions on PostgreSQL, MySQL or MariaDB, for ``blackstart isolation`` to find anomalies."""

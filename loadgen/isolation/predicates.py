@@ -1,4 +1,6 @@
-"""Scripts for the anomalies that lists read by key cannot show: phantoms, and a transaction that vanishes.
+"""Runs scripted pairs of SQL transactions that provoke two isolation anomalies: phantoms and vanishing transactions.
+
+The list-append workload, which reads lists by key, cannot show these.
 
 One thread plays both sessions. A statement that waits for the other's lock runs into the lock timeout, which counts
 like any other refusal: the database has prevented the anomaly.
@@ -15,7 +17,10 @@ from loadgen.isolation.database import Conflict, Database, Session
 
 
 class Line(NamedTuple):
-    """A statement of session 1 or 2. The anomaly has happened if each that ``shows`` something returns that."""
+    """One SQL statement of a script that provokes an isolation anomaly, run in session 1 or 2.
+
+    The anomaly has happened if each line that ``shows`` something returns that.
+    """
 
     session: int
     statement: str
@@ -23,6 +28,8 @@ class Line(NamedTuple):
 
 
 class Script(NamedTuple):
+    """The interleaved statements of two sessions that try to provoke one anomaly."""
+
     anomaly: str
     what: str
     refutes: Level

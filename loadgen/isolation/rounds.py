@@ -28,6 +28,8 @@ _PAUSE_S_MAX = 0.001
 
 
 class Statement(NamedTuple):
+    """One SQL statement of a transaction, with its time."""
+
     at_ns: int
     """When it was answered, since it may have waited for a lock; if it releases the locks, when it was sent."""
     transaction: str
@@ -35,6 +37,8 @@ class Statement(NamedTuple):
 
 
 class Transaction(NamedTuple):
+    """A transaction that has run: its call in the history, and its SQL statements."""
+
     call: Call
     statements: list[Statement]
 

@@ -14,6 +14,7 @@ import jmespath
 from jmespath.exceptions import JMESPathError
 from selectolax.lexbor import LexborHTMLParser, LexborNode, SelectolaxError
 
+from blackstart._shared.documents.check import shorten
 from loadgen.journey.templates import Value
 
 _DEFAULT_ATTRIBUTES = {"input": "value", "meta": "content", "a": "href", "link": "href", "form": "action"}
@@ -37,7 +38,7 @@ def check_json_path(path: str) -> str:
     path = re.sub(r"^\$\.?", "", path) or "@"
     try:
         jmespath.compile(path)
-    except JMESPathError:
+    except (JMESPathError, RecursionError):
         raise ValueError('is not a JMESPath expression, such as data.id or items[0]."order-id"') from None
     return path
 
@@ -46,19 +47,23 @@ def check_selector(selector: str, what: str = "not a CSS selector") -> str:
     try:
         LexborHTMLParser("").css(selector)
     except SelectolaxError:
-        raise ValueError(f"'{selector}' is {what}") from None
+        raise ValueError(f"{shorten(selector)} is {what}") from None
     return selector
 
 
 def check_pattern(pattern: str) -> str:
     try:
         re.compile(pattern)
-    except re.error as error:
+    except (re.error, OverflowError) as error:
         raise ValueError(f"is not a regular expression: {error}") from None
+    except RecursionError:
+        raise ValueError("is nested too deeply") from None
     return pattern
 
 
 class Item(NamedTuple):
+    """One item of a list in a response."""
+
     text: str
     """What it shows."""
     digest: bytes

@@ -1,10 +1,10 @@
-"""The client that plays journeys."""
+"""The load client that plays journeys: it writes unique values to an application over HTTP, and reads them back."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
-from loadgen.journey.file import Journey, JourneyFile, Lookup, Request
+from loadgen.journey.file import PAGE_INDEX, Journey, JourneyFile, Lookup, Request
 from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
 from loadgen.journey.site import Failed, NotLookedUp, Refused, Site
 from loadgen.journey.templates import Value
@@ -22,6 +22,8 @@ from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several
 from reports.rundir.clock import boot_s
 
 PAGES_MAX = 10_000
+WAIT_MAX_S = 10.0
+"""For a job whose result a write needs. The end of the load waits for its writers."""
 ABSENT = (404, 410)
 MAY_MEAN_ABSENT = (400, 403, 422, 500)
 
@@ -40,40 +42,49 @@ def terms_of(source: str, file: JourneyFile) -> Terms:
         listed=journey.list_ is not None,
         list_needs_details=bool(journey.list_ and journey.list_.names() & journey.captured_by_write()),
         deleted=bool(journey.delete),
+        updates=journey.is_update,
         shared=tuple(name for name, lookup in lookups.items() if lookup and not journey.names_the_write(lookup)),
     )
 
 
 class AnswerLog:
-    """Listens to a journey's proof, to learn what the application's successful answers look like."""
+    """Learns what an application's successful responses look like, while a journey is tried before any fault."""
 
     def __init__(self, journey: Journey, listener: Listener = lambda *_: None) -> None:
         self._write = journey.parts_of_write().changing[-1]
         self._read = journey.read
         self._listener = listener
+        self._to_latest_write: Answer | None = None
         self._to_writes: list[Answer] = []
+        """Those that a read has followed. Another may only have asked for a login."""
         self._to_read: Answer | None = None
         self._was_refused = False
 
     def hear(self, request: Request, answer: Answer) -> None:
         self._listener(request, answer)
+        if request is self._read and self._to_latest_write is not None:
+            self._to_writes.append(self._to_latest_write)
+            self._to_latest_write = None
         if request is self._write:
-            self._to_writes.append(answer)
+            self._to_latest_write = answer
         elif request is self._read and values_in(answer.text):
             self._to_read = answer
         elif request is self._read:
             self._was_refused |= answer.status in MAY_MEAN_ABSENT
 
-    def usual(self) -> UsualAnswer:
+    def usual(self, *, has_one_session: bool) -> UsualAnswer:
         first, second = self._to_writes[-2:]
-        return replace(UsualAnswer.of(first, second, self._to_read), refuses_missing_items=self._was_refused)
+        usual = UsualAnswer.of(first, second, self._to_read)
+        return replace(usual, refuses_missing_items=self._was_refused, has_one_session=has_one_session)
 
 
 class JourneyClient(Client):
-    """One user of some journeys, which are known by their sources. An operation's value is a :class:`Written`.
+    """A load client that acts as one user of an application, and performs the writes and reads of some journeys.
+
+    The journeys are known by their sources. An operation's value is a :class:`Written`.
 
     It writes in one session and reads in another, because a session may show what was never stored, as in the message
-    "your order was saved".
+    "your order was saved". Where a login ends the user's other sessions, it has to do both in the same.
     """
 
     functions = ("write", "look-up", "read", "list", "items", "delete")
@@ -93,8 +104,24 @@ class JourneyClient(Client):
         self._writers: dict[str, Session] = {}
         self._readers: dict[str, Session] = {}
         for source, file in files.items():
-            self._writers[source] = Session(file, site, captured.get(source, {}), listener)
-            self._readers[source] = Session(file, site, captured.get(source, {}), listener, (logins or {}).get(source))
+            login = (logins or {}).get(source) or SharedLogin()
+            writers_login = login if login.is_the_only_one else None
+            self._writers[source] = Session(file, site, captured.get(source, {}), listener, writers_login)
+            self._readers[source] = Session(file, site, captured.get(source, {}), listener, login)
+
+    def has_one_session(self, source: str) -> bool:
+        """After a proof, in which writer and reader take turns: whether each login has ended the other's session."""
+        return self._writers[source].logins > 1 and self._readers[source].logins > 1
+
+    def get(self, source: str, path: str) -> None:
+        """Request a page as the user of a journey, who logs in again if need be. Raises :class:`Failed`."""
+        _despite_expiry(partial(self.get_once, source, path))
+
+    def get_once(self, source: str, path: str) -> None:
+        session, page = self._readers[source], Request(get="/")
+        session.sign_in()
+        answer = session.send(page, {}, session.site.origin() + path)
+        session.require_success(page, answer, {}, redirect_succeeds=False)
 
     def sign_in(self) -> None:
         """Log in ahead of the first operation, which tries again if this fails."""
@@ -148,14 +175,15 @@ def _repeatable(
 def _write(session: Session, names: Names, usual: UsualAnswer | None) -> Names:
     journey = session.journey
     parts = journey.parts_of_write()
-    _play_signed_in(session, parts.preparing, names, redirect_succeeds=True)
+    wait_s = min(journey.read.within, WAIT_MAX_S)
+    _play_signed_in(session, partial(session.play, parts.preparing, names))
     # These are never repeated: behind a proxy that retries, even a refusal may follow work that was done.
-    *_, answer = session.play(parts.changing, names, redirect_succeeds=False)
+    *_, answer = session.play(parts.changing, names, redirect_succeeds=False, wait_s=wait_s)
     # With a 'body', the journey itself says what acknowledges a write.
     if usual is not None and parts.changing[-1].body is None and (why := usual.deviation(answer)):
         raise Failed(f"{parts.changing[-1].label}: {why}")
     try:
-        _play_signed_in(session, parts.finding, names, redirect_succeeds=False)
+        _play_signed_in(session, partial(session.play, parts.finding, names, redirect_succeeds=False, wait_s=wait_s))
     except Failed as error:
         details = _details(journey, names)
         if not journey.kept_names() <= details.keys():
@@ -164,14 +192,14 @@ def _write(session: Session, names: Names, usual: UsualAnswer | None) -> Names:
     return _details(journey, names)
 
 
-def _play_signed_in(session: Session, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool) -> None:
+def _play_signed_in(session: Session, play: Callable[[], object]) -> None:
     """Send requests that change nothing; once more, if the session has expired."""
     try:
         session.sign_in()
-        session.play(requests, names, redirect_succeeds=redirect_succeeds)
+        play()
     except SessionLost:
         session.sign_in()
-        session.play(requests, names, redirect_succeeds=redirect_succeeds)
+        play()
 
 
 def _details(journey: Journey, names: Names) -> Names:
@@ -262,12 +290,12 @@ def _count(pages: Iterator[_Page]) -> Counter[str]:
 def _pages(session: Session, lookup: Lookup, names: Names, usual: UsualAnswer | None) -> Iterator[list[Item]]:
     """The items of each page."""
     paging = lookup.sent_names()
-    is_counted = not paging.isdisjoint({"page", "offset"})
+    is_counted = not paging.isdisjoint({"page", "offset", *({PAGE_INDEX} - names.keys())})
     # A page about one write may link to the next one's, and has no pages.
     follows_links = lookup.items is not None or not session.journey.names_the_write(lookup)
     url, offset, cursor = "", 0, ""
     for page in range(1, PAGES_MAX + 1):
-        position: Names = {**names, "page": page, "offset": offset, "next": cursor}
+        position: Names = {PAGE_INDEX: page - 1, **names, "page": page, "offset": offset, "next": cursor}
         answer = session.send(lookup, position, url)
         if _is_absent(session, lookup, answer, is_past_the_end=is_counted and page > 1):
             return

@@ -1,27 +1,27 @@
-"""The process that plays journeys: ``python -m loadgen.journey.driver proof | load | sweep PATIENCE``.
+"""The process that plays journeys:
+``python -m loadgen.journey.driver proof [SOURCE...] | load | sweep PATIENCE``.
 
 The orders have the journeys, and the environment has their secrets.
 """
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import sys
 import threading
 import time
-from collections.abc import Callable
-from contextlib import closing, nullcontext, suppress
+from collections.abc import Callable, Collection, Iterator
+from contextlib import closing, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
 import msgspec
 
-from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
-from loadgen.custom import urls
-from loadgen.custom.driver import PATIENCE_S, SWEPT
-from loadgen.custom.loop import Lane, Loop, stop_on_sigterm
-from loadgen.custom.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
+from loadgen import urls
+from loadgen.arrivals import Arrivals, arrival_times
+from loadgen.driver import PATIENCE_S, SWEPT
 from loadgen.journey.client import AnswerLog, JourneyClient, terms_of
 from loadgen.journey.file import Journey, JourneyFile
 from loadgen.journey.proof import Proof, Unproven, send_setup
@@ -29,9 +29,12 @@ from loadgen.journey.read_back import ReadBack
 from loadgen.journey.session import Listener, SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.templates import Value
+from loadgen.journey.updates import Updater
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.verification import NotRestarted, Verification
-from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.journey.visitor import ValueLog, Visitor
+from loadgen.loop import Lane, Loop, Step, stop_on_sigterm
+from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, read_orders
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_ns, wait_out_error
 from reports.rundir.history import SWEEP, SWEEP_PAST_CACHES
@@ -46,7 +49,7 @@ SIGNED_IN_AHEAD = 2
 
 
 class Secrets(msgspec.Struct):
-    """What a driver needs, but no file of the run may hold."""
+    """The values that a driver needs, but no file of the run may hold."""
 
     variables: dict[str, str] = {}
     captured: dict[str, dict[str, Value]] = {}
@@ -56,17 +59,19 @@ class Secrets(msgspec.Struct):
 
 
 class Proved(msgspec.Struct):
+    """The result of setting up and trying the journeys: captured values, usual answers, and what has failed."""
+
     captured: dict[str, dict[str, Value]] = {}
     usual: dict[str, UsualAnswer] = {}
     setup_failures: list[str] = []
     problem: str = ""
 
 
-def ledger_of(orders: Orders, writer: str) -> Ledger:
-    return Ledger(Path(orders.run, "history", f"{orders.name(writer)}.log"))
+def value_log_of(orders: Orders, writer: str) -> ValueLog:
+    return ValueLog(Path(orders.run, "history", f"{orders.name(writer)}.log"))
 
 
-def sweep(path: Path, new_visitor: Callable[[Ledger], Visitor], patience_s: float) -> None:
+def sweep(path: Path, new_visitor: Callable[[ValueLog], Visitor], patience_s: float) -> None:
     """Do the final reads of all writes of a run, and leave their number for the controller."""
     wait_out_error()
     orders = read_orders(path)
@@ -76,13 +81,13 @@ def sweep(path: Path, new_visitor: Callable[[Ledger], Visitor], patience_s: floa
         with path.with_name(PROGRESS).open("a") as file:
             print(json.dumps(text), file=file)
 
-    verification = Verification(lambda _, ledger: new_visitor(ledger), orders.settle_s, patience_s, say)
-    with closing(ledger_of(orders, SWEEP)) as ledger:
+    verification = Verification(lambda _, value_log: new_visitor(value_log), orders.settle_s, patience_s, say)
+    with closing(value_log_of(orders, SWEEP)) as value_log:
         if orders.restarts_callers:
-            with closing(ledger_of(orders, SWEEP_PAST_CACHES)) as second:
-                results = verification.read_past_caches(writes, ledger, second, partial(await_restart, path))
+            with closing(value_log_of(orders, SWEEP_PAST_CACHES)) as second:
+                results = verification.read_past_caches(writes, value_log, second, partial(await_restart, path))
         else:
-            results = verification.read(writes, ledger)
+            results = verification.read(writes, value_log)
     keys = answered = 0
     for reads in results:
         reads.clean_up()
@@ -104,6 +109,8 @@ def await_restart(path: Path) -> None:
 
 
 class JourneyDriver:
+    """Sets up and tries the journeys of a run, and plays them as load."""
+
     def __init__(self, path: Path, secrets: Secrets) -> None:
         self.orders = read_orders(path)
         self.stopping = threading.Event()
@@ -112,30 +119,43 @@ class JourneyDriver:
         self._site = Site(partial(read_orders, path))
         self._idle: list[JourneyClient] = []
         """The last one used goes first, so that no more of them log in than are busy at once."""
-        self._logins = {source: SharedLogin() for source in self.orders.journeys}
+        self._logins = {
+            source: SharedLogin(is_the_only_one=self._has_one_session(source)) for source in self.orders.journeys
+        }
         self._files = {}
-        for source, journey in self.orders.journeys.items():
-            self._files[source] = JourneyFile(Journey.model_validate(journey), secrets.variables)
+        for source, document in self.orders.journeys.items():
+            journey = Journey.model_validate(document)
+            # Drivers in several zones would replace each other's values, or end each other's sessions.
+            needs_one_driver = journey.is_update or self._has_one_session(source)
+            if self.orders.is_first_zone or not needs_one_driver:
+                self._files[source] = JourneyFile(journey, secrets.variables)
 
-    def visitor(self, ledger: Ledger, requests: Recorder | None = None) -> Visitor:
-        return Visitor(self._client(), ledger, requests)
+    def _has_one_session(self, source: str) -> bool:
+        return source in self._secrets.usual and self._secrets.usual[source].has_one_session
+
+    def visitor(self, value_log: ValueLog, requests: Recorder | None = None) -> Visitor:
+        return Visitor(self._client(), value_log, requests)
 
     def _client(self, listener: Listener = lambda *_: None) -> JourneyClient:
         secrets = self._secrets
         return JourneyClient(self._files, self._site, secrets.captured, listener, self._logins, secrets.usual)
 
-    def prove(self) -> Proved:
+    def prove(self, again: Collection[str] = ()) -> Proved:
+        """Set up and try all journeys, or some ``again``."""
         proved = Proved(self._secrets.captured, self._secrets.usual)
         proofs = []
-        with closing(ledger_of(self.orders, "proof")) as ledger:
-            for source, file in self._files.items():
+        with closing(value_log_of(self.orders, "proof-again" if again else "proof")) as value_log:
+            for source in again or self._files:
+                file = self._files[source]
                 try:
                     proved.captured[source], failures = send_setup(file, self._site)
                     proved.setup_failures += failures
                     answers = AnswerLog(file.journey)
-                    proofs.append(Proof(Visitor(self._client(answers.hear), ledger), source, file))
+                    client = self._client(answers.hear)
+                    proofs.append(Proof(Visitor(client, value_log), source, file))
                     proofs[-1].run()
-                    proved.usual[source] = answers.usual()
+                    proved.usual[source] = answers.usual(has_one_session=client.has_one_session(source))
+                    self._logins[source].is_the_only_one = self._has_one_session(source)
                 except Unproven as why:
                     proved.problem = f"the journey {source} does not prove itself: {why}"
                     break
@@ -147,7 +167,7 @@ class JourneyDriver:
     def load(self) -> None:
         """Write until :attr:`stopping` is set. Each journey and each URL gets an equal share of the rate."""
         orders = self.orders
-        share = orders.rate / (len(self._files) + len(orders.urls))
+        share = orders.rate / (len(orders.journeys) + len(orders.urls) + len(orders.signed_in))
         read_back = ReadBack(orders.unread_share, orders.seed)
         # Hashing a password takes long, and would spoil the latency of the first seconds.
         self._idle = [self._client() for _ in range(min(SIGNED_IN_AHEAD, orders.users))]
@@ -155,45 +175,76 @@ class JourneyDriver:
             client.sign_in()
         with (
             closing(Recorder(orders, "requests")) as requests,
-            closing(ledger_of(orders, "journeys")) as ledger,
-            read_back.serving(partial(self.visitor, ledger, requests)),
+            closing(value_log_of(orders, "journeys")) as value_log,
+            read_back.serving(partial(self.visitor, value_log, requests)),
         ):
 
             def lane_of(source: str) -> Lane:
-                times = arrival_times(LoadCurve.constant(share), f"{orders.seed}/{orders.zone}/{source}")
-                step = partial(self._step, terms_of(source, self._files[source]), ledger, requests, read_back)
+                times = arrival_times(orders.load_curve(share), f"{orders.seed}/{orders.zone}/{source}")
+                terms = terms_of(source, self._files[source])
+                if terms.updates:
+                    # Its one writer has to wait during an outage, which is no shortfall of the load.
+                    update = partial(_update, Updater(self.visitor(value_log, requests), terms, orders.settle_s))
+                    return Lane(Arrivals(times, PATIENCE_S), lambda: nullcontext(update), 1, 1)
+                step = partial(self._step, terms, value_log, requests, read_back)
                 on_skip = partial(requests.skip, OUTSIDE.az)
                 return Lane(Arrivals(times, PATIENCE_S), lambda: nullcontext(step), 1, orders.users, on_skip)
 
             lanes = [lane_of(source) for source in self._files]
+            if orders.signed_in and next(iter(orders.journeys)) in self._files:
+                lanes.append(self._signed_in_lane(value_log, requests, share * len(orders.signed_in)))
             if orders.urls:
                 lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls)))
             Loop(lanes, requests.began_s, self.stopping).run(requests.flush)
 
     def _step(
-        self, terms: Terms, ledger: Ledger, requests: Recorder, read_back: ReadBack, due_s: float, skipped: int
+        self, terms: Terms, value_log: ValueLog, requests: Recorder, read_back: ReadBack, due_s: float, skipped: int
     ) -> None:
         try:
             client = self._idle.pop()
         except IndexError:
             client = self._client()
-        visitor = Visitor(client, ledger, requests)
+        visitor = Visitor(client, value_log, requests)
         with suppress(Failed):
             written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
             if not self.stopping.is_set() and read_back.chooses(written):
                 read_back.read(visitor, written)
         self._idle.append(client)
 
+    def _signed_in_lane(self, value_log: ValueLog, requests: Recorder, rate: float) -> Lane:
+        """The requests for the pages that need the session of the first journey."""
+        source = next(iter(self.orders.journeys))
+        pages = itertools.cycle(list(urls.routes_of(self.orders.signed_in).items()))
 
-def main(mode: str, patience_s: str = "0") -> None:
+        @contextmanager
+        def user() -> Iterator[Step]:
+            client = self._client()  # it only reads, and so needs no login of its own
+            visitor = Visitor(client, value_log, requests)
+
+            def request(due_s: float, skipped: int) -> None:
+                route, path = next(pages)
+                with suppress(Failed), visitor.as_load(route):
+                    client.get(source, path)
+
+            yield request
+
+        return urls.unskipping_lane(self.orders, rate, user)
+
+
+def _update(updater: Updater, due_s: float, skipped: int) -> None:
+    with suppress(Failed):
+        updater.step()
+
+
+def main(mode: str, *arguments: str) -> None:
     path = Path(os.environ[ORDERS_VARIABLE])
     driver = JourneyDriver(path, msgspec.json.decode(os.environ[SECRETS_VARIABLE], type=Secrets))
     if mode == "proof":
-        proved = msgspec.json.encode(driver.prove())
+        proved = msgspec.json.encode(driver.prove(arguments))
         with open(path.with_name(PROVED), "wb", opener=partial(os.open, mode=0o600)) as file:
             file.write(proved)
     elif mode == SWEEP:
-        sweep(path, driver.visitor, float(patience_s))
+        sweep(path, driver.visitor, float(arguments[0]))
     else:
         stop_on_sigterm(driver.stopping)
         driver.load()

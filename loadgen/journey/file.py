@@ -1,7 +1,8 @@
-"""The journey file: its model, and reading it with every mistake and its line."""
+"""Defines the model of a journey file, and reads such a file, reporting every mistake with its line."""
 
 from __future__ import annotations
 
+import base64
 import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,23 +15,34 @@ from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
 from blackstart._shared.documents.problems import Path as Place
+from blackstart._shared.documents.schema import JSON
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart._shared.documents.variables import Variables
+from blackstart._shared.web.tls import Tls
+from blackstart._shared.web.tls_settings import TlsSection, tls_of
 from blackstart.options import Strict
 from loadgen.journey.answers import check_json_path, check_pattern, check_selector
-from loadgen.journey.templates import NAME, names_in, without_secrets
+from loadgen.journey.templates import NAME, Scope, names_in, without_secrets
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
 METHODS = ("get", "post", "put", "patch", "delete")
 OF_A_WRITE = ("value", "uuid", "number")
 """The names that are different for each write: a text, and two ids for applications that let clients choose them."""
 OF_A_PAGE = ("page", "offset", "next")
+PAGE_INDEX = "page_index"
+RANDOM = "random"
+"""Unlike the other names, these two yield to a capture: they are younger than some journeys."""
 REQUESTS_MAX = 20
+OTHER_HOST = re.compile(r"https?://[^/?#{}]+|\$\{[^}]*\}")
+"""How the URL of a login begins that is not on the application's host."""
+HOST_IS_GIVEN = "write only the path: the host is given by --url, or by load.host in the target file"
 
 
-def _relative(url: str) -> str:
+def _url(url: str) -> str:
+    if OTHER_HOST.match(url):
+        return url
     if re.match(r"\w+://|//", url):
-        raise ValueError("write only the path: the host is given by --url, or by load.host in the target file")
+        raise ValueError(HOST_IS_GIVEN)
     if not re.match(rf"/|\{{{NAME}\}}", url):
         raise ValueError("write a path that begins with /")
     return url
@@ -54,7 +66,7 @@ def _one_or_many(value: Any) -> Any:
 _TEXTS = {"anyOf": [{"type": "string"}, {"type": "array", "items": {"type": "string"}}]}
 Text = Annotated[str, BeforeValidator(_as_text)]
 Texts = Annotated[list[Text], BeforeValidator(_one_or_many), WithJsonSchema(_TEXTS)]
-Url = Annotated[Text, AfterValidator(_relative)]
+Url = Annotated[Text, AfterValidator(_url)]
 Pattern = Annotated[str, AfterValidator(check_pattern)]
 Duration = Annotated[float, BeforeValidator(parse_duration), WithJsonSchema(as_schema(DURATION_PATTERN, DURATION_TEXT))]
 Status = Annotated[int, Field(ge=200, le=599)]
@@ -89,6 +101,14 @@ class Capture(Block):
         return self
 
 
+class Upload(Block):
+    """A small file that carries a text."""
+
+    name: Text = Field(default="{value}.txt", description="with .png or .pdf, a valid file of that type is made")
+    content: Text = Field(default="{value}", description="the text in it")
+    type: str | None = Field(default=None, pattern=r"^[\w.+-]+/[\w.+-]+$", description="by default, as its name says")
+
+
 class Request(Block):
     """One HTTP request, and the answers that count as its success."""
 
@@ -99,15 +119,20 @@ class Request(Block):
     delete: Url | None = Field(default=None, description="or of a DELETE")
     query: dict[str, Texts] = Field(default={}, description="parameters to add to the path")
     headers: dict[str, Text] = Field(default={}, description="an empty value removes one of the journey's")
-    json_: Any = Field(default=None, description="a JSON body")
+    json_: Any = Field(default=None, description="a JSON body", json_schema_extra=JSON)
     form: dict[str, Texts] | None = Field(default=None, description="or the fields of a form")
     multipart: dict[str, Texts] | None = Field(default=None, description="or the same as multipart/form-data")
+    files: dict[str, Upload] = Field(default={}, description="files for such a body, by their fields")
     text: Text | None = Field(default=None, description="or any text, with a Content-Type among the headers")
     status: list[Status] = Field(default=[], description="the statuses of success; by default, 2xx")
     body: Pattern | None = Field(default=None, description="a regular expression that such a response must have")
     capture: dict[Annotated[str, Field(pattern=f"^{NAME}$")], Capture] = Field(
         default={}, description="values for later requests, by the names that these use"
     )
+
+    def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:
+        # Canaries know their journey by its repr, and must still know one from before there were files.
+        return (argument for argument in super().__repr_args__() if argument != ("files", {}))
 
     def actions(self) -> dict[str, object]:
         """The fields of which exactly one must be given."""
@@ -117,8 +142,8 @@ class Request(Block):
     def is_one_request(self) -> Request:
         if sum(action is not None for action in self.actions().values()) != 1:
             raise ValueError(f"give exactly one of {', '.join(self.actions())}")
-        if sum(body is not None for body in (self.json_, self.form, self.multipart, self.text)) > 1:
-            raise ValueError("give only one of json, form, multipart and text")
+        if sum(body is not None for body in (self.json_, self.form, self.files or self.multipart, self.text)) > 1:
+            raise ValueError("give only one of json, form, multipart and text; files go with multipart")
         if self.body is not None and not self.body:
             raise ValueError("'body' is a pattern for the response; to send a body, use json, form or text")
         for name in self.capture.keys() & {"host", *OF_A_WRITE, *OF_A_PAGE}:
@@ -134,13 +159,20 @@ class Request(Block):
         return str(getattr(self, self.method.lower()))
 
     @property
+    def other_host(self) -> str:
+        """The beginning of its URL, if that names a host."""
+        named = OTHER_HOST.match(self.url)
+        return named[0] if named else ""
+
+    @property
     def label(self) -> str:
         """Its name in reports. That leaves out the query, which may hold a token."""
         return f"{self.method} {self.url.partition('?')[0]}"
 
     def sent_names(self) -> set[str]:
         """The names whose values it sends."""
-        fields = (self.query, self.headers, self.json_, self.form, self.multipart, self.text)
+        files = [[upload.name, upload.content] for upload in self.files.values()]
+        fields = (self.query, self.headers, self.json_, self.form, self.multipart, files, self.text)
         return set(names_in([*self.actions().values(), *fields]))
 
     def names(self) -> set[str]:
@@ -156,6 +188,10 @@ class SetupStep(Request):
         default=None, description="instead of a request: a program and its arguments, without a shell"
     )
     service: str | None = Field(default=None, description="where the command runs: a service, role or node")
+    signed_in: bool = Field(default=False, description="whether the request comes after a login, as to make a project")
+
+    def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:
+        return (argument for argument in super().__repr_args__() if argument != ("signed_in", False))
 
     def actions(self) -> dict[str, object]:
         return super().actions() | {"command": self.command}
@@ -211,12 +247,19 @@ class Journey(Block):
     """How to write a unique value to an application, and how to see that it is there."""
 
     version: Literal[1] = Field(default=1, description="of this format")
+    caution: str | None = Field(
+        default=None, repr=False, description="what it changes besides data, such as accounts; canaries refuse it then"
+    )
     headers: dict[str, Text] = Field(default={}, description="for every request, once their values are captured")
     basic_auth: Text | None = Field(default=None, description="USER:PASSWORD, for every request")
+    tls: TlsSection = Field(default=None, repr=False)
     setup: list[SetupStep] = Field(default=[], max_length=REQUESTS_MAX, description="once in a run; commands first")
     login: Requests = Field(default=[], description="for each session, and again when it is lost")
     write: Requests = Field(
         min_length=1, description="it is acknowledged by the last one that is no GET, or has a body"
+    )
+    updates: bool | None = Field(
+        default=None, repr=False, description="whether each write replaces the last; by default, for a PUT of one item"
     )
     read: Read = Field(description="it must show the value")
     list_: Lookup | None = Field(default=None, description="it shows a duplicate as a second item")
@@ -255,6 +298,20 @@ class Journey(Block):
             needed |= lookup.names()
         return needed & self.captured_by_write()
 
+    @property
+    def is_update(self) -> bool:
+        """Whether its writes replace the value of one item."""
+        if self.updates is not None:
+            return self.updates
+        return self.may_overwrite() and not (self.list_ or self.delete)
+
+    def may_overwrite(self) -> bool:
+        """Whether its writes seem to replace one item that is there already."""
+        last = self.parts_of_write().changing[-1]
+        is_one_item = set(names_in([last.url, last.query])).isdisjoint({*OF_A_WRITE, *self.captured_by_write()})
+        is_read_alone = self.read.items is None and not self.names_the_write(self.read)
+        return last.method in ("PUT", "PATCH") and is_one_item and is_read_alone
+
     def names_the_write(self, request: Request) -> bool:
         """Whether a request is a different one for each write."""
         return not request.sent_names().isdisjoint({*OF_A_WRITE, *self.captured_by_write()})
@@ -266,8 +323,11 @@ Problems = Iterator[tuple[Place, str]]
 def _problems_of(journey: Journey) -> Problems:
     """The mistakes that no single request shows."""
     yield from _unknown_names(journey)
+    yield from _misplaced_hosts(journey)
     if not any("value" in request.sent_names() for request in journey.write):
         yield ("write",), "no request sends the unique value: put '{value}', in quotation marks, into its body"
+    if journey.updates and (journey.list_ or journey.delete or journey.names_the_write(journey.read)):
+        yield ("updates",), "an update has neither 'list' nor 'delete', and its read is the same for each write"
     if journey.list_ and journey.list_.items is None:
         yield ("list",), "'items' is required, to tell two items from one that shows its value twice"
     # The final read vouches only for the id that it has used. After a loss, another may be somebody else's.
@@ -279,9 +339,30 @@ def _problems_of(journey: Journey) -> Problems:
             yield ("setup", number), "commands run before all requests, so write them first"
 
 
+def _misplaced_hosts(journey: Journey) -> Problems:
+    places: list[tuple[Place, Request | None]] = [(("read",), journey.read), (("list",), journey.list_)]
+    sections: dict[str, Sequence[Request]] = {"setup": journey.setup, "write": journey.write, "delete": journey.delete}
+    for section, requests in sections.items():
+        places += [((section, number), request) for number, request in enumerate(requests)]
+    for place, request in places:
+        if request is not None and not getattr(request, "command", None) and request.other_host:
+            yield (*place, request.method.lower()), f"{HOST_IS_GIVEN}. Only a login may be on another"
+    for number, request in enumerate(journey.login):
+        if "@" in request.other_host:
+            yield ("login", number), "its URL has a password, which reports would show: send it in a header"
+
+
 def _unknown_names(journey: Journey) -> Problems:
-    known = {"host", *OF_A_WRITE}
-    yield from _follow(journey.setup, "setup", known)
+    known = {"host", RANDOM, *OF_A_WRITE}
+    yield from _not_among(set(names_in(list(tls_of(journey.tls)))), set(), ("tls",))
+    of_the_login = {name for request in journey.login for name in request.capture}
+    for number, step in enumerate(journey.setup):
+        usable = known | of_the_login if step.signed_in else known
+        if not step.command and not of_the_login.isdisjoint(step.names() - usable):
+            yield ("setup", number), "to use what the login captures, add 'signed-in: true'"
+        else:
+            yield from _not_among(step.names(), set() if step.command else usable, ("setup", number))
+        known.update(step.capture)
     known.difference_update(OF_A_WRITE)  # the setup's are its own
     yield from _follow(journey.login, "login", known)
     yield from _not_among(set(names_in([journey.headers, journey.basic_auth])), known, ("headers",))
@@ -289,15 +370,14 @@ def _unknown_names(journey: Journey) -> Problems:
     yield from _follow(journey.write, "write", known)
     for section, lookup in {"read": journey.read, "list": journey.list_}.items():
         if lookup is not None:
-            yield from _not_among(lookup.names(), known | set(OF_A_PAGE), (section,))
+            yield from _not_among(lookup.names(), known | {PAGE_INDEX, *OF_A_PAGE}, (section,))
     yield from _follow(journey.delete, "delete", known)
 
 
 def _follow(requests: Sequence[Request], section: str, known: set[str]) -> Problems:
     """Check a section's requests in turn, and add what they capture to ``known``."""
     for number, request in enumerate(requests):
-        is_command = isinstance(request, SetupStep) and request.command
-        yield from _not_among(request.names(), set() if is_command else known, (section, number))
+        yield from _not_among(request.names(), known, (section, number))
         known.update(request.capture)
 
 
@@ -334,6 +414,22 @@ class JourneyFile(NamedTuple):
     journey: Journey
     variables: Mapping[str, str]
 
+    def secrets(self) -> dict[str, str]:
+        """By name, what no message may show."""
+        scope, basic_auth = Scope({}, self.variables), self.journey.basic_auth
+        if basic_auth is None or not scope.has_all(basic_auth):
+            return dict(self.variables)
+        return {**self.variables, "basic-auth": base64.b64encode(scope.text(basic_auth).encode()).decode()}
+
+    def tls(self) -> Tls:
+        scope = Scope({}, self.variables)
+        return Tls(*(scope.text(setting) if setting else None for setting in tls_of(self.journey.tls)))
+
+    def login_hosts(self) -> list[str]:
+        """The URLs that its login goes to besides the application's."""
+        named = dict.fromkeys(request.other_host for request in self.journey.login)
+        return [Scope({}, self.variables).text(host).rstrip("/") for host in named if host]
+
 
 def parse(text: str, name: str, environment: Mapping[str, str]) -> JourneyFile:
     """Raises :class:`DocumentError`."""
@@ -345,7 +441,10 @@ def parse(text: str, name: str, environment: Mapping[str, str]) -> JourneyFile:
         problems += [f"{document.where(place)}: {problem}" for place, problem in _problems_of(journey)]
     if journey is None or problems:
         raise DocumentError(name, in_order(problems), hint="'blackstart schema journeys --fields' lists every field.")
-    return JourneyFile(journey, used)
+    file = JourneyFile(journey, used)
+    if not all(re.fullmatch(r"https?://[^/?#@\s]+(/[^?#]*)?", host) for host in file.login_hosts()):
+        raise DocumentError(name, [f"{document.where(('login',))}: its host is not of the form https://HOST"])
+    return file
 
 
 def load(path: Path, environment: Mapping[str, str]) -> JourneyFile:

@@ -1,4 +1,7 @@
-"""After the load: reads every acknowledged write again, counts the copies of all writes, and deletes them."""
+"""A journey's final reads: after the load, reads each acknowledged write again, counts duplicates, and cleans up.
+
+The copies of all writes are counted, and then deleted.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from operator import attrgetter
 from queue import LifoQueue
 from typing import NamedTuple, TypeVar
 
@@ -13,6 +17,7 @@ from blackstart.workload import Completion
 from loadgen.journey.list_gaps import lacking_in_between
 from loadgen.journey.read_back import witnessed_read
 from loadgen.journey.site import Failed, Refused
+from loadgen.journey.updates import Shown, read_item
 from loadgen.journey.visitor import Visitor
 from loadgen.workloads.journey import Written
 from reports.phrases import counted, span
@@ -36,14 +41,14 @@ Sightings = dict[str, bool | None]
 
 
 class ReadFacts(NamedTuple):
-    """When a read began, and whether it showed any other value."""
+    """The circumstances of one final read: when it began, and whether it showed any other value."""
 
     began_ns: int
     saw_others: bool
 
 
 class Listing(NamedTuple):
-    """What the list has shown of some writes."""
+    """The result of looking for some writes in the application's list."""
 
     began_ns: int
     answered: list[Written]
@@ -53,8 +58,11 @@ class Listing(NamedTuple):
 
 
 class FinalReads:
-    """For the writes of one source. What is missing is awaited until it is due, and for ``settle_s`` at least. Reads
-    that fail are repeated for ``patience_s``."""
+    """The final reads of the writes of one source: a journey, or a class of Locust users.
+
+    What is missing is awaited until it is due, and for ``settle_s`` at least. Reads that fail are repeated for
+    ``patience_s``.
+    """
 
     def __init__(
         self,
@@ -76,7 +84,7 @@ class FinalReads:
         self._visitors: LifoQueue[Visitor] = LifoQueue()
         for _ in range(VISITORS):
             self._visitors.put(new_visitor())
-        self._ledger = self._visitors.queue[0].ledger
+        self._value_log = self._visitors.queue[0].value_log
         self._answered_s = self._said_s = boot_s()
         self._witness: Written | None = None
         self._refused: set[str] = set()
@@ -95,7 +103,15 @@ class FinalReads:
             self._settle_misses()
         if self._terms.listed:
             self._await_background_work(self.acknowledged)
+            missing = [written for written in self.acknowledged if self.sightings[written.value] is False]
             self._count_copies()
+            # The list may show an item whose attachment is gone. Only a read can say that it has come after all.
+            self._read_again(missing)
+
+    def _read_again(self, missing: Sequence[Written]) -> None:
+        if self._witness is not None and "read" not in self._terms.shared:
+            shown = self._read([written for written in missing if not written.lacks_details])
+            self.sightings |= {value: True for value, is_shown in shown.items() if is_shown}
 
     def shows_all(self) -> bool:
         """Only read the acknowledged writes. Returns whether all are there."""
@@ -147,7 +163,7 @@ class FinalReads:
         try:
             shown = written.value in visitor.look("read", written, written.value)
         except Failed as error:
-            self._ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
+            self._value_log.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
             raise
         self._note(written, shown, ReadFacts(began_ns, saw_others=False))
         return shown
@@ -168,8 +184,8 @@ class FinalReads:
             return
         earlier = self._held_back.pop(written.value, None)
         if earlier is not None and earlier.saw_others:  # it may have come late
-            self._ledger.looked("read", written.value, earlier.began_ns, Completion("ok", 0))
-        self._ledger.looked("read", written.value, read.began_ns, Completion("ok", 1))
+            self._value_log.looked("read", written.value, earlier.began_ns, Completion("ok", 0))
+        self._value_log.looked("read", written.value, read.began_ns, Completion("ok", 1))
         self._witness = written
 
     def _look_once(self, function: str, writes: Sequence[Written]) -> Mapping[str, int] | None:
@@ -178,7 +194,7 @@ class FinalReads:
         try:
             return self._visitors.queue[-1].look(function, writes[0], "")
         except Failed as error:
-            self._ledger.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
+            self._value_log.looked(function, writes[0].value, began_ns, Completion("fail", error=str(error)))
             return None
 
     def _look_up(self, writes: Sequence[Written]) -> None:
@@ -201,10 +217,10 @@ class FinalReads:
         for written in missing:
             if is_reliable and results[written.value] is not None:
                 self.sightings[written.value] = False
-                self._ledger.looked("read", written.value, began_ns, Completion("ok", 0))
+                self._value_log.looked("read", written.value, began_ns, Completion("ok", 0))
             else:
                 self.sightings[written.value] = None
-                self._ledger.looked("read", written.value, began_ns, Completion("fail", error=NO_ID))
+                self._value_log.looked("read", written.value, began_ns, Completion("fail", error=NO_ID))
 
     def _looks_up_all_others(self) -> bool:
         """Whether the requests that find a write's id find that of a new write, and those of old ones that are there.
@@ -230,7 +246,7 @@ class FinalReads:
         if is_shared and (problem := self._why_not_whole(seen_before, new)):
             outcome = Completion("fail", error=problem)
         for value, miss in self._held_back.items():
-            self._ledger.looked("read", value, miss.began_ns, outcome)
+            self._value_log.looked("read", value, miss.began_ns, outcome)
 
     def _write_anew(self, count: int) -> list[Written]:
         """Make new writes, and read them. Returns fewer if one fails."""
@@ -304,12 +320,12 @@ class FinalReads:
         self._record(listing, listing.answered)
         for written in lacking:
             self.sightings[written.value] = False  # nor is it deleted: its id may be somebody else's by now
-            self._ledger.looked("read", written.value, listing.began_ns, Completion("ok", 0))
+            self._value_log.looked("read", written.value, listing.began_ns, Completion("ok", 0))
 
     def _record_disagreement(self, listing: Listing, why: str) -> None:
         """Only the duplicates of such a list are believed."""
         self._record(listing, [written for written in listing.answered if listing.copies.get(written.value, 0) > 1])
-        self._ledger.looked("list", listing.answered[0].value, boot_ns(), Completion("fail", error=why))
+        self._value_log.looked("list", listing.answered[0].value, boot_ns(), Completion("fail", error=why))
 
     def _list_patiently(self, writes: Sequence[Written]) -> Listing:
         listing = Listing(boot_ns(), [], {})
@@ -341,13 +357,13 @@ class FinalReads:
         try:
             return visitor.look("list", written, written.value)
         except Failed as error:
-            self._ledger.looked("list", written.value, began_ns, Completion("fail", error=str(error)))
+            self._value_log.looked("list", written.value, began_ns, Completion("fail", error=str(error)))
             raise
 
     def _record(self, listing: Listing, writes: Sequence[Written]) -> None:
         for written in writes:
             copies = listing.copies.get(written.value, 0)
-            self._ledger.looked("list", written.value, listing.began_ns, Completion("ok", copies))
+            self._value_log.looked("list", written.value, listing.began_ns, Completion("ok", copies))
 
     def clean_up(self) -> None:
         """Delete what was just seen, if the journey says how. The id of a lost write may belong to something else."""
@@ -392,3 +408,30 @@ class FinalReads:
         if boot_s() > self._said_s + PROGRESS_S:
             self._said_s = boot_s()
             self._say(text)
+
+
+class FinalUpdateReads(FinalReads):
+    """The final reads of a journey whose writes replace each other. Only the last acknowledged one is looked for."""
+
+    def run(self) -> None:
+        self.acknowledged = sorted(self.acknowledged, key=attrgetter("sent_s"))[-1:]
+        self._await(self.acknowledged)
+        for value, blank in list(self._held_back.items()):
+            # The page has had no value at all. That is a loss if it shows a new one.
+            if any(self.sightings[new.value] for new in self._write_anew(1)):
+                self.sightings[value] = False
+                self._value_log.looked("read", value, blank.began_ns, Completion("ok", 0))
+
+    def _read(self, writes: Sequence[Written]) -> Sightings:
+        (latest,) = writes
+        unanswered = {written.value for written in self.writes if written.acknowledged_s is None}
+        self._held_back.pop(latest.value, None)
+        began_ns = boot_ns()
+        try:
+            shown = read_item(self._visitors.queue[-1], latest, unanswered)
+        except Failed:
+            return {latest.value: None}
+        if shown is Shown.NOTHING:
+            self._held_back[latest.value] = ReadFacts(began_ns, saw_others=False)
+            return {latest.value: None}
+        return {latest.value: shown is Shown.LATEST}

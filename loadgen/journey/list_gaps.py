@@ -1,4 +1,4 @@
-"""Finds the writes that a list lacks although it should show them. Pure.
+"""Finds a journey's writes that are missing from an application's list of items although it should show them. Pure.
 
 A list may show only its newest or oldest items, so its silence about a write usually says nothing. But it cannot have
 been cut off between two writes that it shows.

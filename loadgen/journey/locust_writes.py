@@ -25,13 +25,13 @@ import blackstart.locust
 from blackstart.client import Client, Invocation
 from blackstart.locust import Declaration, Write
 from blackstart.workload import Completion
-from loadgen.custom.ports import confine
-from loadgen.custom.recorder import ORDERS_VARIABLE, UNANSWERED, Orders, in_words, read_orders
 from loadgen.journey.client import ABSENT
-from loadgen.journey.driver import ledger_of, sweep
+from loadgen.journey.driver import sweep, value_log_of
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.visitor import Visitor
+from loadgen.ports import confine
+from loadgen.recorder import ORDERS_VARIABLE, UNANSWERED, Orders, in_words, read_orders
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_s
 
@@ -39,7 +39,10 @@ _reading = threading.local()
 
 
 class LocustClient(Client):
-    """Reads through users of its own. They have their own environment, so their requests are no load."""
+    """A client that reads a locustfile's declared writes back, through Locust users of its own.
+
+    They have their own environment, so their requests are no load.
+    """
 
     functions = ("read", "list")
 
@@ -103,17 +106,17 @@ def is_reading() -> bool:
 
 
 class DeclaredWrites:
-    """Takes the declarations of a running locustfile until it is closed."""
+    """Records and reads back the writes that a running locustfile declares, until it is closed."""
 
     def __init__(self, orders: Orders, host: str | None) -> None:
         self._classes: dict[str, type[locust.User]] = {}
         self._read_back = ReadBack(orders.unread_share, orders.seed)
         self._closing = ExitStack()
-        self._ledger = ledger_of(orders, "journeys")
-        self._closing.callback(self._ledger.close)
+        self._value_log = value_log_of(orders, "journeys")
+        self._closing.callback(self._value_log.close)
 
         def new_visitor() -> Visitor:
-            return Visitor(LocustClient(self._classes, host, orders.timeout_s), self._ledger)
+            return Visitor(LocustClient(self._classes, host, orders.timeout_s), self._value_log)
 
         self._closing.enter_context(self._read_back.serving(new_visitor))
         blackstart.locust.recording = self._recording
@@ -129,12 +132,12 @@ class DeclaredWrites:
             listed=bool(declaration.counter),
             counter=declaration.counter,
         )
-        value = self._ledger.new_value()
-        unanswered = [self._ledger.begin_write(value, terms)]
+        value = self._value_log.new_value()
+        unanswered = [self._value_log.begin_write(value, terms)]
 
         def acknowledged(details: dict[str, Any]) -> None:
             if unanswered:
-                self._ledger.end_write(unanswered.pop(), Completion("ok", details))
+                self._value_log.end_write(unanswered.pop(), Completion("ok", details))
                 written = Written(value, terms, details, boot_s())
                 if self._read_back.chooses(written):
                     self._read_back.add(written)
@@ -143,7 +146,7 @@ class DeclaredWrites:
             yield Write(value, acknowledged)
         finally:
             if unanswered:
-                self._ledger.end_write(unanswered.pop(), Completion("unknown"))
+                self._value_log.end_write(unanswered.pop(), Completion("unknown"))
 
     def close(self, **_: Any) -> None:
         self._closing.close()
@@ -156,7 +159,7 @@ def main(locustfile: str, patience_s: str) -> None:
         confine(path, socket, gevent.socket)
     *_, classes, _ = load_locustfile(locustfile)
     host = Site(lambda: orders).base() or None
-    sweep(path, lambda ledger: Visitor(LocustClient(classes, host, orders.timeout_s), ledger), float(patience_s))
+    sweep(path, lambda value_log: Visitor(LocustClient(classes, host, orders.timeout_s), value_log), float(patience_s))
 
 
 if __name__ == "__main__":

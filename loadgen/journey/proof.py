@@ -5,22 +5,28 @@ from __future__ import annotations
 import re
 import shlex
 import time
+from collections import ChainMap
 from collections.abc import Callable, Iterator, Sequence
 
 from blackstart.workload import Completion
 from loadgen.journey.client import terms_of
 from loadgen.journey.file import OF_A_WRITE, JourneyFile
 from loadgen.journey.session import Listener, Names, Session
-from loadgen.journey.site import Failed, Site
+from loadgen.journey.site import UNSUPPORTED, Failed, Site
 from loadgen.journey.templates import Scope, without_secrets
-from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.journey.visitor import ValueLog, Visitor
 from loadgen.workloads.journey import Written, ids_of
 from reports.rundir.clock import boot_ns, boot_s
 
 COMMAND_S = 120.0
+PROOF_TIMEOUT_S = 10.0
+"""For each request of ``journey --try``, and at least for those of a proof on a private copy."""
 POLL_S = 0.2
 GRACE_S = 3.0
 """How much longer than it may take a value is awaited, to tell a slow application from a wrong read."""
+
+_MAY_BE_A_CONFLICT = re.compile(r"HTTP (200|400|409|422|500)\b|the response has no")
+"""A form is shown again with 200, and a database's constraint often ends in 500."""
 
 Execute = Callable[[str, Sequence[str], float], tuple[int, str]]
 """``execute(service, argv, timeout_s)``: the exit code and the output. Raises :class:`OSError`."""
@@ -32,6 +38,18 @@ class Unproven(Exception):
 
 class Doubled(Unproven):
     """The journey works, but the application has stored a write twice without any fault."""
+
+
+class NotUnique(Unproven):
+    """The application has refused a write, or has let it replace another. A field may have to be unique."""
+
+
+class Late(Unproven):
+    """A value has appeared, but later than the read's ``within``."""
+
+    def __init__(self, took_s: float) -> None:
+        super().__init__(f"a value appears only after {took_s:.1f} s, even without a fault: raise the read's 'within'")
+        self.took_s = took_s
 
 
 def run_commands(file: JourneyFile, execute: Execute) -> Iterator[str]:
@@ -58,14 +76,16 @@ def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: No
 
     Raises :class:`Unproven` if a value is missing for that.
     """
-    value = Ledger(None).new_value()
-    session = Session(file, site, {"value": value, **ids_of(value)}, listener)
+    value = ValueLog(None).new_value()
     captured: Names = {}
+    session = Session(file, site, ChainMap(captured, {"value": value, **ids_of(value)}), listener)
     failures = []
     for step in file.journey.setup:
         if step.command:
             continue
         try:
+            if step.signed_in:
+                session.sign_in()
             session.play([step], captured)
         except Failed as error:
             if step.capture:
@@ -75,7 +95,10 @@ def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: No
 
 
 class Proof:
-    """Two writes and their reads. ``say`` hears of each fact that is established."""
+    """Tries a journey with two writes and their reads, to show that it can tell whether a write is there.
+
+    ``say`` hears of each fact that is established.
+    """
 
     def __init__(
         self, visitor: Visitor, source: str, file: JourneyFile, say: Callable[[str], None] = lambda _: None
@@ -89,16 +112,20 @@ class Proof:
     def run(self) -> None:
         """Raises :class:`Unproven`."""
         try:
-            first = self._write(self._visitor.ledger.new_value())
+            first = self._write(self._visitor.value_log.new_value())
             self._await(first)
-            self._refuse_echo(first, self._visitor.ledger.new_value(control=True))
+            self._refuse_echo(first, self._visitor.value_log.new_value(control=True))
             self._say("another value is not found")
-            value = self._visitor.ledger.new_value()
+            value = self._visitor.value_log.new_value()
             self._refuse_echo(first, value)
             self._say("the next value is absent before its write")
             self._await(self._write(value))
+            if self._terms.updates:
+                self._say("each write replaces the one before, so only the latest must be there")
+                return
             if not self._visitor.read(first):
-                raise Unproven("a second write hides the first: each write must create something of its own")
+                hint = "each write must create something of its own, or the journey must say 'updates: true'"
+                raise NotUnique(f"a second write hides the first: {hint}")
             self._say("the first value is still there")
             self._refuse_disguised_list()
             if self._terms.listed:
@@ -108,7 +135,7 @@ class Proof:
 
     def clean_up(self) -> None:
         """Delete what can be seen of its writes, if the journey says how."""
-        for written in self.written:
+        for written in self.written[-1:] if self._terms.updates else self.written:
             try:
                 if self._terms.deleted and self._visitor.read(written):
                     self._visitor.delete(written)
@@ -123,7 +150,11 @@ class Proof:
             written = self._visitor.write(self._terms, value=value)
         except Failed as error:
             hint = "; if a redirect acknowledges it, give its 'status'" if re.search(r"HTTP 30\d$", str(error)) else ""
-            raise Unproven(f"the write is not acknowledged: {error}{hint}") from None
+            if re.search(r"not valid HTTP|cut short", str(error)):
+                hint = f"; check the port and the scheme: {UNSUPPORTED}"
+            answer = str(error).removeprefix(f"{self._terms.request}: ")
+            kind = NotUnique if _MAY_BE_A_CONFLICT.match(answer) else Unproven
+            raise kind(f"the write is not acknowledged: {error}{hint}") from None
         self.written.append(written)
         self._say(f"the write of {written.value} is acknowledged")
         return written
@@ -132,18 +163,20 @@ class Proof:
         overdue_s = None
         while not self._visitor.read(written):
             if boot_s() > written.due_s + GRACE_S:
-                hint = "The read has a session of its own; work in the background needs 'within'."
-                if "read" in self._terms.shared:
-                    hint = f"If it has several pages, give it 'next', or search for {{value}}. {hint}"
-                raise Unproven(f"{self._terms.read} does not show a value that was written. {hint}")
+                raise Unproven(f"{self._terms.read} does not show a value that was written. {self._why_unseen()}")
             overdue_s = boot_s() - written.due_s
             time.sleep(POLL_S)
         if overdue_s is not None and overdue_s >= 0:
-            took_s = boot_s() - written.due_s + self._terms.within_s
-            raise Unproven(
-                f"a value appears only after {took_s:.1f} s, even without a fault: raise the read's 'within'"
-            )
+            raise Late(boot_s() - written.due_s + self._terms.within_s)
         self._say("the read shows it")
+
+    def _why_unseen(self) -> str:
+        hint = "The read has a session of its own; work in the background needs 'within'."
+        if within_s := self._terms.within_s:
+            hint = f"It had {within_s:g} s. Check that the worker runs, and that another session may see the value."
+        if "read" in self._terms.shared:
+            return f"If it has several pages, give it 'next', or search for {{value}}. {hint}"
+        return hint
 
     def _refuse_echo(self, written: Written, other: str) -> None:
         if self._visitor.read(written, other):
@@ -166,7 +199,7 @@ class Proof:
         items = self._visitor.items_with(latest)
         copies = len(items)
         if copies > 1 and all(item.is_copy_of(items[0]) for item in items[1:]):
-            self._visitor.ledger.looked("list", latest.value, began_ns, Completion("ok", copies))
+            self._visitor.value_log.looked("list", latest.value, began_ns, Completion("ok", copies))
             raise Doubled(f"{self._terms.request} stores one write {copies} times, even without a fault")
         if copies > 1:
             raise Unproven(f"the list shows one write {copies} times, even without a fault: check its 'items'")

@@ -38,14 +38,14 @@ def witnessed_read(visitor: Visitor, written: Written, witness: Written | None) 
                 raise Failed(BLIND)
             shown = written.value in visitor.look("read", written, written.value)
     except Failed as error:
-        visitor.ledger.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
+        visitor.value_log.looked("read", written.value, began_ns, Completion("fail", error=str(error)))
         raise
-    visitor.ledger.looked("read", written.value, began_ns, Completion("ok", int(shown)))
+    visitor.value_log.looked("read", written.value, began_ns, Completion("ok", int(shown)))
     return shown
 
 
 class ReadBack:
-    """The writes that have not been seen yet. Thread-safe."""
+    """Reads acknowledged writes during the load, and queues those that have not been seen yet. Thread-safe."""
 
     def __init__(self, unread_share: float = 0.0, seed: int = 0) -> None:
         self._unread_share = unread_share
@@ -81,7 +81,7 @@ class ReadBack:
         if source in self._witnesses:
             return
         with suppress(Failed):
-            visitor.without_load().read(written, visitor.ledger.new_value(control=True))
+            visitor.without_load().read(written, visitor.value_log.new_value(control=True))
             self._witnesses[source] = written
 
     def add(self, written: Written, at_s: float = 0.0) -> None:

@@ -1,21 +1,24 @@
-"""One session with an application: its cookies and captured values, as a browser would keep them."""
+"""Sends a journey's requests within one user session, keeping cookies and captured values as a browser would."""
 
 from __future__ import annotations
 
 import base64
-import json
 import re
 import secrets
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from copy import deepcopy
 from functools import partial
 from http.cookiejar import parse_ns_headers  # type: ignore[attr-defined]
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
+from blackstart._shared.web.tls import Tls
 from loadgen.journey.answers import Answer, Unreadable
-from loadgen.journey.file import Capture, JourneyFile, Request
-from loadgen.journey.site import Failed, Outgoing, Site
+from loadgen.journey.bodies import body_of, fields_of
+from loadgen.journey.file import RANDOM, Capture, JourneyFile, Request
+from loadgen.journey.site import Failed, Outgoing, Site, origin_of
 from loadgen.journey.templates import NAME, Scope, Value
 
 REDIRECTS_MAX = 5
@@ -23,27 +26,43 @@ REDIRECTS = (301, 302, 303, 307, 308)
 SIGNED_OUT = (401, 403, 419, 440)
 CAPTURED_CHARACTERS_MAX = 8192
 SHARED_LOGIN_S = 2.0
+POLL_S = 0.25
+ONE_SESSION = (
+    "a login ends the user's other sessions, so reads during the load share the writer's. They cannot prove that "
+    "another session sees a write in time; the final reads have a new one"
+)
 LOGIN_PAGE = re.compile(r"\b(log|sign)[-_]?in\b", re.IGNORECASE)
 
 Listener = Callable[[Request, Answer], None]
 Names = dict[str, Value]
+Cookies = defaultdict[str, dict[str, str]]
+"""By the host of a login elsewhere; those of the application are under the empty text."""
 
 
 class SessionLost(Failed):
-    """The application asks for a login."""
+    """Raised if the application answers a journey's request by asking for a login."""
 
 
-class NotCaptured(Failed):
-    """A request has succeeded, but its response lacks a value."""
+class Incomplete(Failed):
+    """A request has succeeded, but its response lacks something. A job in the background may still add that."""
+
+
+class NotCaptured(Incomplete):
+    """A response lacks a value that the journey captures."""
 
 
 class SharedLogin:
-    """What the latest login has given, for all sessions that only read. Applications limit logins, some to 20 a day."""
+    """The cookies and captured values of the latest login, shared by all sessions that only read.
 
-    def __init__(self) -> None:
+    Applications limit logins, some to 20 a day.
+    """
+
+    def __init__(self, *, is_the_only_one: bool = False) -> None:
+        self.is_the_only_one = is_the_only_one
+        """Whether another login would end it, so that writers must share it too."""
         self.lock = threading.Lock()
         self.number = 0
-        self.cookies: dict[str, str] = {}
+        self.cookies: Cookies = defaultdict(dict)
         self.names: Names = {}
         self.paths: set[str] = set()
 
@@ -61,10 +80,14 @@ class Session:
     ) -> None:
         self.journey = file.journey
         self.site = site
+        self.logins = 0
         self._variables = file.variables
+        self._tls = file.tls()
         self._given = given
         self._listener = listener
-        self._cookies: dict[str, str] = {}
+        self._cookies: Cookies = defaultdict(dict)
+        self._login_origins = {origin_of(host) for host in file.login_hosts()}
+        self._last_url = ""
         self._names: Names = dict(given)
         self._signed_in = False
         self._shared = shared or SharedLogin()
@@ -89,13 +112,14 @@ class Session:
         if shared.number == self._login_number:  # there is none, or it is the one that this session has lost
             self._log_in()
             shared.number += 1
-            shared.cookies, shared.names = dict(self._cookies), dict(self._names)
+            shared.cookies, shared.names = deepcopy(self._cookies), dict(self._names)
             shared.paths |= self._login_paths
-        self._cookies, self._names = dict(shared.cookies), dict(shared.names)
+        self._cookies, self._names = deepcopy(shared.cookies), dict(shared.names)
         self._login_paths |= shared.paths
         self._login_number = shared.number
 
     def _log_in(self) -> None:
+        self.logins += 1
         self._cookies.clear()
         self._names = dict(self._given)
         try:
@@ -103,29 +127,49 @@ class Session:
         except Failed as error:
             raise type(error)(f"login: {error}") from None
 
-    def play(self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True) -> list[Answer]:
-        """Send requests in turn, and add what they capture to ``names``. Raises :class:`Failed`."""
+    def play(
+        self, requests: Sequence[Request], names: Names, *, redirect_succeeds: bool = True, wait_s: float = 0.0
+    ) -> list[Answer]:
+        """Send requests in turn, and add what they capture to ``names``. Raises :class:`Failed`.
+
+        A GET whose response is :class:`Incomplete` is repeated for up to ``wait_s``.
+        """
         answers = []
         for request in requests:
+            deadline = time.monotonic() + (wait_s if request.method == "GET" else 0.0)
             try:
-                answer = self.send(request, names)
-                self.require_success(request, answer, names, redirect_succeeds=redirect_succeeds)
-                for name, capture in request.capture.items():
-                    names[name] = self._required(name, self.find(capture, answer, names))
+                answers.append(self._poll(request, names, deadline, redirect_succeeds=redirect_succeeds))
             except (Failed, Unreadable) as error:
                 kind = type(error) if isinstance(error, Failed) else Failed
                 raise kind(f"{request.label}: {error}") from None
-            answers.append(answer)
         return answers
 
+    def _poll(self, request: Request, names: Names, deadline: float, *, redirect_succeeds: bool) -> Answer:
+        while True:
+            answer = self.send(request, names)
+            has_time = time.monotonic() + POLL_S < deadline
+            try:
+                self.require_success(request, answer, names, redirect_succeeds=redirect_succeeds, is_polled=has_time)
+                for name, capture in request.capture.items():
+                    names[name] = self._required(name, self.find(capture, answer, names))
+            except Incomplete:
+                if not has_time:
+                    raise
+                time.sleep(POLL_S)
+            else:
+                return answer
+
     def send(self, request: Request, names: Names, url: str = "") -> Answer:
-        """Send a request, or the same to another ``url``. Only a GET follows redirects, and only within the host."""
+        """Send a request, or the same to another ``url``. Only a GET follows redirects, and only to known hosts."""
         scope = self._scope(names)
-        outgoing = self._outgoing(request, scope, url or self._url(request, scope))
+        url = url or self._url(request, scope)
+        first_host = self._other_host(url)
         follows = request.method == "GET" and set(request.status).isdisjoint(REDIRECTS)
         location = ""
         for _ in range(REDIRECTS_MAX + 1):
+            outgoing = self._outgoing(request, scope, url, has_moved=self._other_host(url) != first_host)
             answer = self.site.send(self._with_cookies(outgoing))
+            self._last_url = url
             self._keep_cookies(answer)
             location = answer.location = answer.location or location
             self._listener(request, answer)
@@ -136,13 +180,15 @@ class Session:
                 raise SessionLost(f"HTTP {answer.status}, which asks for a login")
             if not (follows and answer.status in REDIRECTS):
                 return answer
-            outgoing = outgoing._replace(url=self.site.at_home(answer.location, answer.url))
+            url = self._resolved(answer.location, answer.url)
         raise Failed(f"more than {REDIRECTS_MAX} redirects")
 
     def lose(self) -> None:
         self._signed_in = False
 
-    def require_success(self, request: Request, answer: Answer, names: Names, *, redirect_succeeds: bool) -> None:
+    def require_success(
+        self, request: Request, answer: Answer, names: Names, *, redirect_succeeds: bool, is_polled: bool = False
+    ) -> None:
         if request.status:
             succeeded = answer.status in request.status
         else:
@@ -151,10 +197,10 @@ class Session:
             return
         if succeeded and re.search(self._scope(names).text(str(request.body), re.escape), answer.text):
             return
-        if answer.status < 500 and answer.status != 429:
+        if answer.status < 500 and answer.status != 429 and not (succeeded and is_polled):
             self.lose()  # applications have many ways to say that a session or a token has expired
         if succeeded:
-            raise Failed(f"HTTP {answer.status} without '{request.body}'")
+            raise Incomplete(f"HTTP {answer.status} without '{request.body}'")
         if request.status and answer.status < 400:
             raise Failed(f"HTTP {answer.status} instead of {request.status[0]}")
         raise Failed(f"HTTP {answer.status}")
@@ -168,7 +214,7 @@ class Session:
         elif capture.header is not None:
             found = answer.header(capture.header)
         elif capture.cookie is not None:
-            found = unquote(self._cookies.get(capture.cookie, ""))
+            found = unquote(self._cookies[self._other_host(answer.url)].get(capture.cookie, ""))
         elif capture.html is not None:
             found = answer.in_html(capture.html, capture.attribute, scope.text(capture.containing or ""))
         if found is None or capture.pattern is None:
@@ -194,21 +240,40 @@ class Session:
         if answer.status not in REDIRECTS:
             return False
         # A form is often acknowledged by a redirect, and so is a lost session.
-        path = urlsplit(self.site.at_home(answer.location, answer.url)).path
+        target = self.site.at_home(answer.location, answer.url, unless_on=self._login_origins)
+        if self._other_host(target):
+            return True
+        path = urlsplit(target).path
         if path in ("/", urlsplit(answer.url).path):
             return False
         return path in self._login_paths or LOGIN_PAGE.search(path) is not None
 
     def _scope(self, names: Names) -> Scope:
-        return Scope({"host": self.site.origin(), **self._names, **names}, self._variables)
+        password = f"Aa1-{secrets.token_hex(10)}"  # rules for passwords want each kind of character
+        return Scope({"host": self.site.origin(), RANDOM: password, **self._names, **names}, self._variables)
+
+    def _other_host(self, url: str) -> str:
+        """The origin of a URL if that is the login's own, and not the application's."""
+        if not self._login_origins:
+            return ""
+        origin = origin_of(url)
+        return origin if origin in self._login_origins and origin != self.site.origin() else ""
+
+    def _resolved(self, url: str, beside: str = "") -> str:
+        """A URL from a response. Only during the login can it lead to the login's host."""
+        return self.site.at_home(url, beside, unless_on=() if self._signed_in else self._login_origins)
 
     def _url(self, request: Request, scope: Scope) -> str:
         encode = partial(quote, safe="")
         if captured := re.match(rf"\{{({NAME})\}}", request.url):
-            url = self.site.at_home(str(scope.names[captured[1]])) + scope.text(request.url[captured.end() :], encode)
+            beside = self._last_url if not self._signed_in and self._other_host(self._last_url) else ""
+            url = self._resolved(str(scope.names[captured[1]]), beside)
+            url += scope.text(request.url[captured.end() :], encode)
+        elif host := request.other_host:
+            url = scope.text(host).rstrip("/") + scope.text(request.url.removeprefix(host), encode)
         else:
             url = self.site.base() + scope.text(request.url, encode)
-        parameters = _fields(request.query, scope)
+        parameters = fields_of(request.query, scope)
         if scope.names.get("next") == "":  # the first page has no cursor
             parameters = [(name, value) for name, value in parameters if request.query[name] != ["{next}"]]
         if not parameters:
@@ -216,20 +281,26 @@ class Session:
         separator = "&" if "?" in url else "?"
         return url + separator + urlencode(parameters)
 
-    def _outgoing(self, request: Request, scope: Scope, url: str) -> Outgoing:
-        content_type, body = _body(request, scope)
+    def _outgoing(self, request: Request, scope: Scope, url: str, *, has_moved: bool) -> Outgoing:
+        """Credentials stay with their host: the journey's with the application, a request's with the one it names."""
+        content_type, body = body_of(request, scope)
         headers = {"content-type": content_type} if content_type else {}
-        basic_auth = self.journey.basic_auth
-        if basic_auth is not None and scope.has_all(basic_auth):
-            headers["authorization"] = f"Basic {base64.b64encode(scope.text(basic_auth).encode()).decode()}"
-        for name, template in (*self.journey.headers.items(), *request.headers.items()):
+        templates = [] if has_moved else list(request.headers.items())
+        tls = Tls(self._tls.ca_file)
+        if not self._other_host(url):
+            tls = self._tls
+            templates = [*self.journey.headers.items(), *templates]
+            basic_auth = self.journey.basic_auth
+            if basic_auth is not None and scope.has_all(basic_auth):
+                headers["authorization"] = f"Basic {base64.b64encode(scope.text(basic_auth).encode()).decode()}"
+        for name, template in templates:
             if scope.has_all(template):  # a token is not known before the login
                 headers[name.lower()] = scope.text(template)
-        return Outgoing(request.method, url, {name: value for name, value in headers.items() if value}, body)
+        return Outgoing(request.method, url, {name: value for name, value in headers.items() if value}, body, tls)
 
     def _with_cookies(self, outgoing: Outgoing) -> Outgoing:
-        # All cookies go to our one host, whatever their domain and path: those are often production's.
-        cookies = [f"{name}={value}" for name, value in self._cookies.items()]
+        # Cookies go back to the host that set them, whatever their domain and path: those are often production's.
+        cookies = [f"{name}={value}" for name, value in self._cookies[self._other_host(outgoing.url)].items()]
         if not cookies:
             return outgoing
         if written := outgoing.headers.get("cookie"):
@@ -237,6 +308,7 @@ class Session:
         return outgoing._replace(headers={**outgoing.headers, "cookie": "; ".join(cookies)})
 
     def _keep_cookies(self, answer: Answer) -> None:
+        cookies = self._cookies[self._other_host(answer.url)]
         for (name, value), *attributes in parse_ns_headers(answer.headers.get_all("Set-Cookie", [])):
             lifetime = dict(attributes)
             expires = lifetime.get("expires")
@@ -245,28 +317,6 @@ class Session:
             else:
                 has_expired = expires is not None and expires <= time.time()
             if value is None or has_expired:
-                self._cookies.pop(name, None)
+                cookies.pop(name, None)
             else:
-                self._cookies[name] = value
-
-
-def _fields(templates: Mapping[str, Sequence[str]], scope: Scope) -> list[tuple[str, str]]:
-    return [(name, scope.text(template)) for name, values in templates.items() for template in values]
-
-
-def _body(request: Request, scope: Scope) -> tuple[str, bytes | None]:
-    """A request's content type and body."""
-    if request.json_ is not None:
-        return "application/json", json.dumps(scope.json(request.json_)).encode()
-    if request.form is not None:
-        return "application/x-www-form-urlencoded", urlencode(_fields(request.form, scope)).encode()
-    if request.multipart is not None:
-        boundary = secrets.token_hex(16)
-        parts = []
-        for name, value in _fields(request.multipart, scope):
-            quoted = re.sub(r'["\r\n]', lambda character: quote(character[0]), name)
-            parts.append(f'--{boundary}\r\nContent-Disposition: form-data; name="{quoted}"\r\n\r\n{value}\r\n')
-        return f"multipart/form-data; boundary={boundary}", f"{''.join(parts)}--{boundary}--\r\n".encode()
-    if request.text is not None:
-        return "text/plain; charset=utf-8", scope.text(request.text).encode()
-    return "", None
+                cookies[name] = value

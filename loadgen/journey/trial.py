@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from loadgen.custom.recorder import Orders
 from loadgen.journey.client import AnswerLog, JourneyClient, terms_of
 from loadgen.journey.file import JourneyFile
 from loadgen.journey.proof import Execute, Proof, run_commands, send_setup
 from loadgen.journey.session import Listener, Names, SharedLogin
 from loadgen.journey.site import Site
 from loadgen.journey.usual_answer import UsualAnswer
-from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.journey.visitor import ValueLog, Visitor
+from loadgen.recorder import Orders
 
 
 class Trial:
-    """``say`` hears of each fact that is established, and ``listener`` of each response."""
+    """Plays one journey from this process, without recording a history.
+
+    ``say`` hears of each fact that is established, and ``listener`` of each response.
+    """
 
     def __init__(
         self,
@@ -27,6 +30,7 @@ class Trial:
     ) -> None:
         self.terms = terms_of(source, file)
         self.setup_failures: list[str] = []
+        self.has_one_session = False
         self._file = file
         self._site = Site(orders)
         self._say = say
@@ -48,17 +52,26 @@ class Trial:
         source = self.terms.source
         answers = AnswerLog(self._file.journey, self._listener)
         client = self._client(answers.hear)
-        self.visitor = Visitor(client, Ledger(None))
+        self.visitor = Visitor(client, ValueLog(None))
         proof = Proof(self.visitor, source, self._file, self._say)
         try:
             proof.run()
         finally:
             proof.clean_up()
-        client.usual = self._usual = {source: answers.usual()}
+        self.has_one_session = client.has_one_session(source)
+        client.usual = self._usual = {source: answers.usual(has_one_session=self.has_one_session)}
+        if self.has_one_session:
+            self._logins[source].is_the_only_one = True
+            self.visitor = self.new_visitor(ValueLog(None))
 
-    def new_visitor(self, ledger: Ledger) -> Visitor:
+    def get(self, path: str) -> None:
+        """Request a page as the user of the proven journey. Raises :class:`~loadgen.journey.site.Failed`."""
+        # With the login that there is, or each page that is forbidden would cost another.
+        self._client(self._listener).get_once(self.terms.source, path)
+
+    def new_visitor(self, value_log: ValueLog) -> Visitor:
         """Another user of the proven journey."""
-        return Visitor(self._client(self._listener), ledger)
+        return Visitor(self._client(self._listener), value_log)
 
     def _client(self, listener: Listener) -> JourneyClient:
         source = self.terms.source

@@ -1,4 +1,4 @@
-"""An application's answers to a successful write and read, to tell them from errors with the same status. Pure.
+"""Learns an application's answers to a successful write and read, to recognise errors with the same status. Pure.
 
 A form is refused by a redirect back to it, or by a page with an error. Some APIs report errors with the status 200.
 """
@@ -22,6 +22,8 @@ NOT_FOUND = re.compile(r"not[-_ ]?found|no such|not exist|no (results|matches)",
 
 
 class UsualAnswer(msgspec.Struct, frozen=True):
+    """The traits of an application's answers to successful requests, by which errors are told from them."""
+
     redirect: tuple[str, ...] | None
     """The segments of the path that it redirects to, with :data:`ANY` for an id; None if that is not known."""
     signs_of_error: frozenset[str]
@@ -30,6 +32,8 @@ class UsualAnswer(msgspec.Struct, frozen=True):
     """The same for a read that succeeds."""
     refuses_missing_items: bool = False
     """Whether a read has got an error for an item that was not there."""
+    has_one_session: bool = False
+    """Whether a login has ended the user's other session."""
 
     @classmethod
     def of(cls, first: Answer, second: Answer, read: Answer | None = None) -> UsualAnswer:

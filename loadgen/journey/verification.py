@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from functools import partial
 
 from blackstart.workload import Completion
-from loadgen.journey.final_reads import FinalReads
+from loadgen.journey.final_reads import FinalReads, FinalUpdateReads, Sightings
 from loadgen.journey.site import Failed
-from loadgen.journey.visitor import Ledger, Visitor
+from loadgen.journey.visitor import ValueLog, Visitor
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_ns, boot_s
 
@@ -28,49 +28,59 @@ FIRST_PATIENCE_S = 5.0
 
 
 class NotRestarted(Exception):
-    """The callers and caches have not been restarted, or not without harm. The text says why."""
+    """Raised if a private copy's caches and callers were not restarted harmlessly for a second round of final reads.
+
+    The text says why.
+    """
 
 
 @dataclass
 class Verification:
-    """The times are those of :class:`FinalReads`."""
+    """Does the final reads of all journeys. The times are those of :class:`FinalReads`."""
 
-    new_visitor: Callable[[str, Ledger], Visitor]
+    new_visitor: Callable[[str, ValueLog], Visitor]
     """Makes a user of a source."""
     settle_s: float
     patience_s: float
     say: Callable[[str], None]
 
-    def read(self, writes: Iterable[Written], ledger: Ledger) -> list[FinalReads]:
+    def read(self, writes: Iterable[Written], value_log: ValueLog) -> list[FinalReads]:
         """Read all writes once. Returns the result for each source."""
-        return self._read(writes, ledger, self.patience_s)
+        return self._read(writes, value_log, self.patience_s)
+
+    def sightings_of(self, writes: Iterable[Written], value_log: ValueLog) -> Sightings:
+        """Read all writes once, and return what was shown of each."""
+        return sightings_in(self.read(writes, value_log))
 
     def read_past_caches(
-        self, writes: Iterable[Written], ledger: Ledger, second_ledger: Ledger, restart: Callable[[], None]
+        self, writes: Iterable[Written], value_log: ValueLog, second_value_log: ValueLog, restart: Callable[[], None]
     ) -> list[FinalReads]:
         """Read all writes before and after a ``restart``, which may raise :class:`NotRestarted`. Returns the results
-        of the last reading. If that is the first, the second ledger has the reason, as a control that has failed."""
-        first = self._read(writes, ledger, min(self.patience_s, FIRST_PATIENCE_S))
+        of the last reading. If that is the first, the second value log has the reason, as a control that has failed."""
+        first = self._read(writes, value_log, min(self.patience_s, FIRST_PATIENCE_S))
+        journeys = [reads.writes[0].terms for reads in first]
         try:
-            self._restart_harmlessly([reads.writes[0].terms for reads in first], restart)
+            # The witness of an update would replace the value that is to be read again.
+            self._restart_harmlessly([terms for terms in journeys if not terms.updates], restart)
         except NotRestarted as why:
-            control = second_ledger.new_value(control=True)
-            second_ledger.looked("read", control, boot_ns(), Completion("fail", error=str(why)))
+            control = second_value_log.new_value(control=True)
+            second_value_log.looked("read", control, boot_ns(), Completion("fail", error=str(why)))
             return first
-        return self.read([written for reads in first for written in reads.writes], second_ledger)
+        return self.read([written for reads in first for written in reads.writes], second_value_log)
 
-    def _read(self, writes: Iterable[Written], ledger: Ledger, patience_s: float) -> list[FinalReads]:
+    def _read(self, writes: Iterable[Written], value_log: ValueLog, patience_s: float) -> list[FinalReads]:
         by_source: defaultdict[str, list[Written]] = defaultdict(list)
         for written in writes:
             by_source[written.terms.source].append(written)
-        results = [self._final_reads(of_source, ledger, patience_s) for of_source in by_source.values()]
+        results = [self._final_reads(of_source, value_log, patience_s) for of_source in by_source.values()]
         for reads in results:
             reads.run()
         return results
 
-    def _final_reads(self, writes: Sequence[Written], ledger: Ledger, patience_s: float) -> FinalReads:
-        new_visitor = partial(self.new_visitor, writes[0].terms.source, ledger)
-        return FinalReads(writes, new_visitor, self.settle_s, patience_s, self.say)
+    def _final_reads(self, writes: Sequence[Written], value_log: ValueLog, patience_s: float) -> FinalReads:
+        new_visitor = partial(self.new_visitor, writes[0].terms.source, value_log)
+        kind = FinalUpdateReads if writes[0].terms.updates else FinalReads
+        return kind(writes, new_visitor, self.settle_s, patience_s, self.say)
 
     def _restart_harmlessly(self, journeys: Sequence[Terms], restart: Callable[[], None]) -> None:
         try:
@@ -80,17 +90,21 @@ class Verification:
             witnesses = list(map(self._write_witnesses, journeys))
         restart()
         for writes in witnesses:
-            if not self._final_reads(writes, Ledger(None), self.patience_s).shows_all():
+            if not self._final_reads(writes, ValueLog(None), self.patience_s).shows_all():
                 raise NotRestarted(f"the latest writes of {writes[0].terms.source} cannot be read after the restart")
 
     def _write_witnesses(self, terms: Terms) -> list[Written]:
-        witnesses = write_some(self.new_visitor(terms.source, Ledger(None)), terms, WITNESSES, FIRST_PATIENCE_S)
+        witnesses = write_some(self.new_visitor(terms.source, ValueLog(None)), terms, WITNESSES, FIRST_PATIENCE_S)
         if len(witnesses) < WITNESSES:
             raise NotRestarted(f"{terms.source} cannot write")
         if terms.within_s:
             # This awaits the work in the background. The other witness stays out of the caches.
-            self._final_reads(witnesses[-1:], Ledger(None), terms.within_s).shows_all()
+            self._final_reads(witnesses[-1:], ValueLog(None), terms.within_s).shows_all()
         return witnesses
+
+
+def sightings_in(results: Iterable[FinalReads]) -> Sightings:
+    return {value: is_shown for reads in results for value, is_shown in reads.sightings.items()}
 
 
 def write_some(visitor: Visitor, terms: Terms, count: int, patience_s: float) -> list[Written]:

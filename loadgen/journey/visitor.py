@@ -14,19 +14,21 @@ import msgspec
 
 from blackstart.client import Client, Invocation
 from blackstart.workload import Completion
-from loadgen.custom.encoding import JsonEncoding
-from loadgen.custom.recorder import OUTSIDE, Recorder
+from loadgen.encoding import JsonEncoding
 from loadgen.journey.answers import Item
 from loadgen.journey.session import SessionLost
 from loadgen.journey.site import Failed, NotLookedUp, Refused
+from loadgen.recorder import OUTSIDE, Recorder
 from loadgen.workloads.journey import Journeys, Terms, Written, values_in
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CHANGE, JOURNEYS, REQUEST, HistoryWriter, Operation
 
 
-class Ledger:
-    """One process's values, and the history of what was seen of them. Without a ``path`` it records nothing.
-    Thread-safe."""
+class ValueLog:
+    """Generates one process's unique values, and records the history of their writes and reads.
+
+    Without a ``path`` it records nothing. Thread-safe.
+    """
 
     def __init__(self, path: Path | None) -> None:
         self.workload = Journeys.of_this_process()
@@ -69,7 +71,7 @@ class Ledger:
 
 
 def writes_in(operations: Iterable[Operation]) -> list[Written]:
-    """The writes that ledgers have recorded."""
+    """The writes that value logs have recorded."""
     writes = []
     known_terms: dict[str | None, Terms] = {}
     for operation in operations:
@@ -86,34 +88,38 @@ def writes_in(operations: Iterable[Operation]) -> list[Written]:
 
 
 class Visitor:
-    """One client's operations. Each raises :class:`Failed`. ``requests`` gets them as load, for availability."""
+    """Performs and records the journey operations of one client.
 
-    def __init__(self, client: Client, ledger: Ledger, requests: Recorder | None = None) -> None:
-        self.ledger = ledger
+    Each raises :class:`Failed`. ``requests`` gets them as load, for availability.
+    """
+
+    def __init__(self, client: Client, value_log: ValueLog, requests: Recorder | None = None) -> None:
+        self.value_log = value_log
         self._client = client
         self._requests = requests
 
     def write(self, terms: Terms, due_ns: int | None = None, value: str = "") -> Written:
         """If the session has expired, it logs in again and writes a new value: the first may have been stored."""
-        with self._as_load(terms.request, due_ns):
+        with self.as_load(terms.request, due_ns):
             try:
-                return self._write(terms, value or self.ledger.new_value())
+                return self.write_once(terms, value or self.value_log.new_value())
             except SessionLost:
-                return self._write(terms, self.ledger.new_value())
+                return self.write_once(terms, self.value_log.new_value())
 
-    def _write(self, terms: Terms, value: str) -> Written:
+    def write_once(self, terms: Terms, value: str) -> Written:
+        """One attempt, which by itself counts as no load."""
         written = Written(value, terms, sent_s=boot_s())
-        number = self.ledger.begin_write(written.value, terms)
+        number = self.value_log.begin_write(written.value, terms)
         try:
             details = self._perform("write", written)
         except NotLookedUp as error:
-            self.ledger.end_write(number, Completion("ok", error.details))
+            self.value_log.end_write(number, Completion("ok", error.details))
             raise
         except Failed as error:
             # Even after a refused connection, an earlier request of the write may have had its effect.
-            self.ledger.end_write(number, Completion("unknown", error=str(error)))
+            self.value_log.end_write(number, Completion("unknown", error=str(error)))
             raise
-        self.ledger.end_write(number, Completion("ok", details))
+        self.value_log.end_write(number, Completion("ok", details))
         return written._replace(details=details, acknowledged_s=boot_s())
 
     def read(self, written: Written, value: str = "") -> bool:
@@ -124,16 +130,18 @@ class Visitor:
         except Failed as error:
             # For a value that nobody has written, an error is one way to say so.
             if value == written.value or not isinstance(error, Refused):
-                self.ledger.looked("read", value, began_ns, Completion("fail", error=str(error)))
+                self.value_log.looked("read", value, began_ns, Completion("fail", error=str(error)))
                 raise
             is_shown = False
-        self.ledger.looked("read", value, began_ns, Completion("ok", int(is_shown)))
+        self.value_log.looked("read", value, began_ns, Completion("ok", int(is_shown)))
         return is_shown
 
     def look(self, function: str, written: Written, value: str) -> Mapping[str, int]:
-        """Read or list without a record in the ledger. With an empty ``value``, a read goes through all pages."""
-        with self._as_load(written.terms.read):
-            counts: Mapping[str, int] = self.ledger.workload.perform(self._client, Invocation(function, value, written))
+        """Read or list without a record in the value log. With an empty ``value``, a read goes through all pages."""
+        with self.as_load(written.terms.read):
+            counts: Mapping[str, int] = self.value_log.workload.perform(
+                self._client, Invocation(function, value, written)
+            )
         return counts
 
     def look_up(self, written: Written) -> Written | None:
@@ -150,13 +158,14 @@ class Visitor:
 
     def without_load(self) -> Visitor:
         """A visitor with the same sessions, whose requests count as no load."""
-        return Visitor(self._client, self.ledger)
+        return Visitor(self._client, self.value_log)
 
     def _perform(self, function: str, written: Written) -> Any:
-        return self.ledger.workload.perform(self._client, Invocation(function, written.value, written))
+        return self.value_log.workload.perform(self._client, Invocation(function, written.value, written))
 
     @contextmanager
-    def _as_load(self, route: str, due_ns: int | None = None) -> Iterator[None]:
+    def as_load(self, route: str, due_ns: int | None = None) -> Iterator[None]:
+        """Record what the block does as one request."""
         if self._requests is None:
             yield
             return

@@ -1,4 +1,7 @@
-"""The way to an endpoint: its addresses, a proxy and TLS. The caller supplies the sockets, blocking or under gevent."""
+"""Opens connections to an endpoint: picks among its addresses, and goes through a proxy and TLS where needed.
+
+The caller supplies the sockets, blocking or under gevent.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +22,8 @@ class ProxyRefused(OSError):
 
 
 class Route:
+    """Opens connections to one endpoint, through a proxy and with TLS where they are needed."""
+
     def __init__(self, endpoint: Address) -> None:
         self.endpoint = endpoint
         self.proxy = proxy_for(endpoint)

@@ -12,6 +12,7 @@ from functools import cache
 from typing import Final, Protocol
 
 from blackstart._shared.aws.profile import current_profile
+from blackstart._shared.web.authorities import trusting
 
 READ_BYTES: Final = 65536
 
@@ -30,7 +31,7 @@ def context() -> ssl.SSLContext:
     """TLS context with the trusted CAs. Raises :class:`OSError` if their bundle cannot be read."""
     bundle = os.getenv("AWS_CA_BUNDLE") or current_profile().get("ca_bundle") or os.getenv("REQUESTS_CA_BUNDLE")
     try:
-        made = ssl.create_default_context(cafile=os.path.expanduser(bundle) if bundle else None)
+        made = trusting(os.path.expanduser(bundle) if bundle else None)
     except OSError as error:
         raise OSError(f"the CA bundle {bundle} cannot be read: {error.strerror}") from error
     # Early releases of Python 3.11 take a connection that was cut for one that was closed.

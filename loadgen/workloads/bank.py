@@ -1,4 +1,4 @@
-"""Transfers between accounts, and reads of all balances."""
+"""The ``bank`` workload: generates and checks transfers between accounts, and reads of all balances."""
 
 from __future__ import annotations
 
@@ -21,6 +21,8 @@ Transfer = TypedDict("Transfer", {"from": Any, "to": Any, "amount": int})
 
 
 class Banks(ObjectWorkload):
+    """The ``bank`` workload: transfers between accounts, and reads of all balances."""
+
     name = "bank"
     functions = ("transfer", "read")
     result_type = dict[str, int]

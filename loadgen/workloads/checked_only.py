@@ -12,6 +12,8 @@ from reports.checkers.workloads import kv, mutex, transactional
 
 
 class KeyValue(Workload):
+    """The ``kv`` workload: strings with get, put and append. It has a checker, but no generator."""
+
     name = "kv"
     functions = ("get", "put", "append")
     reads = ("get",)
@@ -24,6 +26,8 @@ class KeyValue(Workload):
 
 
 class Mutex(Workload):
+    """The ``mutex`` workload: a lock that is acquired and released. It has a checker, but no generator."""
+
     name = "mutex"
     functions = ("acquire", "release")
     reads = functions  # that either succeeded says something about the lock
@@ -36,6 +40,8 @@ class Mutex(Workload):
 
 
 class ReadWriteRegister(Transactional):
+    """The ``rw-register`` workload: transactions of ``r`` and ``w`` steps on registers. It has no generator."""
+
     name = "rw-register"
     value_types: ClassVar = {"txn": list[tuple[Literal["r", "w"], Any, Any]]}
 
@@ -45,6 +51,8 @@ class ReadWriteRegister(Transactional):
 
 
 class MultiRegister(Transactional):
+    """The ``multi-register`` workload: transactions of ``read`` and ``write`` steps. It has no generator."""
+
     name = "multi-register"
     value_types: ClassVar = {"txn": list[tuple[Literal["read", "write"], Any, Any]]}
 

@@ -1,4 +1,4 @@
-"""Counters that start at 0."""
+"""The ``counter`` workload: generates and checks additions to counters that start at 0, and reads of them."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from reports.checkers.workloads import counter
 
 
 class Counters(ObjectWorkload):
+    """The ``counter`` workload: additions to counters, and reads of them."""
+
     name = "counter"
     functions = ("add", "read")
     result_type = int

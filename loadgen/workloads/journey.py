@@ -29,7 +29,7 @@ NOT_LOOKED_UP = "not-looked-up"
 
 
 class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What is promised of a write, and who can look for it."""
+    """The terms of a journey's write: what is promised of it, and who can look for it."""
 
     source: str
     """The journey, or the class of Locust users, that has made it."""
@@ -42,12 +42,14 @@ class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     deleted: bool = False
     shared: tuple[str, ...] = ()
     """Those of ``read`` and ``list`` that are the same request for all writes."""
+    updates: bool = False
+    """Whether each write replaces the one before."""
     counter: str = ""
     """The method of a Locust user that stands for ``list``."""
 
 
 class Written(NamedTuple):
-    """A value, and what a client needs to look for it."""
+    """A unique value that a journey has written, with what a client needs to look for it."""
 
     value: str
     terms: Terms
@@ -85,6 +87,8 @@ def ids_of(value: str) -> dict[str, str | int]:
 
 
 class Journeys(Workload):
+    """The ``journey`` workload: writes of unique values, each of which must be there afterwards exactly once."""
+
     name = "journey"
     functions = ("write", "read")
     optional_functions = ("list",)

@@ -1,4 +1,4 @@
-"""Transactions that append to lists and read them, as in Elle."""
+"""The ``list-append`` workload: transactions that append to lists and read them, as in Jepsen's checker Elle."""
 
 from __future__ import annotations
 
@@ -40,6 +40,8 @@ class Transactional(Workload):
 
 
 class ListAppend(Transactional):
+    """The ``list-append`` workload: transactions that append to lists and read them."""
+
     name = "list-append"
     value_types: ClassVar = {"txn": list[_Append | _ReadList]}
     keeps_writes_as = "collection"

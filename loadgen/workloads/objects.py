@@ -16,7 +16,10 @@ READS = 0.4
 
 
 class ObjectWorkload(Workload):
-    """:attr:`functions` are the write and then the read."""
+    """The base of workloads that change an object under each key with one function, and read it with another.
+
+    :attr:`functions` are the write and then the read.
+    """
 
     result_type: ClassVar[Any]
     """What a client's read must return."""

@@ -1,4 +1,4 @@
-"""Queues of messages."""
+"""The ``queue`` workload: generates operations that enqueue and dequeue messages, and checks their history."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from reports.checkers.workloads import queue
 
 
 class Queues(ObjectWorkload):
+    """The ``queue`` workload: messages that are enqueued and dequeued."""
+
     name = "queue"
     functions = ("enqueue", "dequeue")
     reads = ("dequeue", "drain")

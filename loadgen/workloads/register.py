@@ -1,4 +1,7 @@
-"""Registers that are read, written and compared, in the mix of the playbook's load profile. The default workload."""
+"""The ``register`` workload, which is the default: reads, writes and compare-and-sets of keys.
+
+Their mix is that of the playbook's load profile.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,8 @@ from typing import Any, ClassVar
 from blackstart.client import BadClient, Client, Invocation, Replaced
 from blackstart.history import Anomaly, Call, Model
 from blackstart.workload import WRITES_A_KEY, Completion, Workload, WorkloadSettings
-from loadgen.custom.plugin import invoke
 from loadgen.distributions import make
+from loadgen.plugin import invoke
 from loadgen.profiles import profile_named
 from loadgen.workloads.held_keys import HeldKeys
 from reports.checkers.workloads import register
@@ -50,6 +53,8 @@ def mix_of(profile_name: str) -> Counter[str]:
 
 
 class Register(Workload):
+    """The ``register`` workload: reads, writes and compare-and-sets of keys."""
+
     name = "register"
     functions = ("read", "write")
     optional_functions = ("compare_and_set",)

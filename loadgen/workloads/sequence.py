@@ -1,4 +1,6 @@
-"""Sequences, such as ids and fencing tokens. Each number is greater than all that were issued before; gaps are allowed.
+"""The ``sequence`` workload: generates and checks requests for increasing numbers, such as ids and fencing tokens.
+
+Each number is greater than all that were issued before; gaps are allowed.
 
 ``increment`` issues a number, and ``read`` returns the latest, or nil at first. The numbers themselves give the order
 of the operations, so the check needs no search.
@@ -21,6 +23,8 @@ Rank = tuple[float, bool]
 
 
 class Sequences(ObjectWorkload):
+    """The ``sequence`` workload: increments that issue ever greater numbers, and reads of the latest."""
+
     name = "sequence"
     functions = ("increment", "read")
     models = (LINEARIZABLE,)

@@ -1,4 +1,4 @@
-"""Sets that only grow."""
+"""The ``set`` workload: generates and checks additions to sets that only grow, and reads of them."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from reports.checkers.workloads import sets
 
 
 class Sets(ObjectWorkload):
+    """The ``set`` workload: additions to sets that only grow, and reads of them."""
+
     name = "set"
     functions = ("add", "read")
     result_type = list[str]

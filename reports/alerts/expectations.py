@@ -1,4 +1,7 @@
-"""Grades ``expect.alarms`` and ``expect.quiet`` where they name the user's own alerts."""
+"""Checks that the user's Prometheus alerts fired or stayed quiet as a playbook expects.
+
+These are the entries of ``expect.alarms`` and ``expect.quiet`` that name the user's own alerts.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares the user's alerts with the harm of each fault."""
+"""Grades the user's Prometheus alerts for each fault, by comparing when they fired with the harm to the load."""
 
 from __future__ import annotations
 
@@ -10,14 +10,25 @@ from typing import Final
 from reports.alerts.harm import HarmMeter
 from reports.alerts.reasons import why_silent
 from reports.alerts.timeline import Watched
+from reports.alerts.usual import REQUESTS_MIN
 from reports.phrases import counted, listed, seconds, shortened
 from reports.rundir import FaultRecord, Operation
 from reports.rundir.verdict import AlertGrade, AlertRecord, AlertReview, AlertWord, Harm
 
-REQUESTS_MIN: Final = 10
-"""With fewer while a fault is active, the load cannot say that it did no harm."""
 REASONS_MAX: Final = 10
-MUTED: Final = {"silenced": "is silenced", "inhibited": "is inhibited", "undelivered": "did not reach Alertmanager"}
+MUTED: Final = {
+    "silenced": "is silenced",
+    "inhibited": "is inhibited",
+    "undelivered": "did not reach Alertmanager",
+    "not-paging": "does not page",
+}
+UNNOTICED: Final = ("missed", "muted")
+"""The grades of harm that has reached nobody."""
+
+
+def word_for_telling(pages: str) -> str:
+    """Whether an alert wakes anybody is known only if the user has said which ones page."""
+    return "paged" if pages else "alerted"
 
 
 def review(watched: Watched, faults: Sequence[FaultRecord], load: Sequence[Operation], start_ns: int) -> AlertReview:
@@ -35,6 +46,7 @@ def review(watched: Watched, faults: Sequence[FaultRecord], load: Sequence[Opera
         faults=grades,
         before=[alert for alert in watched.alerts if alert.fired_s is not None and alert.fired_s < first_s],
         unread=[gap.text for gap in watched.gaps],
+        pages=watched.pages,
     )
 
 
@@ -85,25 +97,29 @@ class _Fault:
             return "unknown", f"{harm}, but {self._gap.text}"
         if self._earlier:
             return "unknown", f"{harm}, but {names_of(self._earlier)} had been active since before this fault"
-        if self._fired:
-            why = dict.fromkeys(f"{alert.name} {MUTED[alert.muted]}" for alert in self._fired)
-            return "muted", f"{harm}, and nobody was paged: {shortened(list(why))}"
         end_s = min(self._healed_s, self._harm.ended_s or 0.0)
-        if pending := [alert for alert in self._alerts if not alert.has_lapsed(end_s)]:
+        waiting = [alert for alert in self._alerts if alert.fired_s is None and not alert.muted]
+        pending = [alert for alert in waiting if not alert.has_lapsed(end_s)]
+        # A warning beside a page that is still pending does not show that the page would never come.
+        if self._fired and not (pending and all(alert.muted == "not-paging" for alert in self._fired)):
+            why = dict.fromkeys(f"{alert.name} {MUTED[alert.muted]}" for alert in self._fired)
+            return "muted", f"{harm}, and nobody was {word_for_telling(self._watched.pages)}: {shortened(list(why))}"
+        if pending:
             first = min(pending, key=lambda alert: alert.would_fire_s or 0.0)
             later = _after((first.would_fire_s or 0.0) - began_s)
             return "pending", f"{harm}; {first.name} was only pending, and would have fired {later} the harm began"
         return "missed", f"{harm}, and no alert noticed"
 
     def _without_harm(self) -> tuple[AlertWord, str]:
-        fired = f"{names_of(self._paged)} fired" if self._paged else "no alert paged"
+        nobody = f"nobody was {word_for_telling(self._watched.pages)}"
+        fired = f"{names_of(self._paged)} fired" if self._paged else nobody
         if not self._is_measured:
             return "unknown", f"{fired}; the load sent too few requests during the fault to measure its harm"
         if self._paged:
             return "noise", f"{fired} without harm: {_in_words(self._harm)}"
         if self._gap is not None:
             return "unknown", f"there was no harm, but {self._gap.text}"
-        return "quiet", "there was no harm, and no alert paged"
+        return "quiet", f"there was no harm, and {nobody}"
 
     def _reasons(self) -> list[str]:
         """Why the rules were silent, those first that could not have fired."""

@@ -1,4 +1,4 @@
-"""Why a rule has stayed silent during a fault."""
+"""Explains why one of the user's Prometheus alert rules did not fire during a fault."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ QUERY_CHARACTERS = 160
 
 
 class Reason(NamedTuple):
+    """An explanation of why an alert rule has stayed silent."""
+
     text: str
     """It follows the rule's name."""
     is_defect: bool = False

@@ -1,4 +1,7 @@
-"""How a playbook names alerts: as Prometheus selects series, ``ShopDown`` or ``ShopDown{severity="page"}``."""
+"""Parses and matches the selectors by which a playbook names Prometheus alerts.
+
+They are written as Prometheus selects series: ``ShopDown`` or ``ShopDown{severity="page"}``.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,8 @@ def is_of_canaries(name: str) -> bool:
 
 
 class Matcher(NamedTuple):
+    """One label matcher of a selector, such as ``severity="page"``."""
+
     label: str
     operator: str
     value: str
@@ -31,6 +36,8 @@ class Matcher(NamedTuple):
 
 
 class Selector(NamedTuple):
+    """A Prometheus selector that picks alerts by their name and labels."""
+
     matchers: tuple[Matcher, ...]
 
     def matches(self, name: str, labels: Mapping[str, str]) -> bool:

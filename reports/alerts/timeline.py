@@ -1,15 +1,16 @@
-"""What a run's timeline says about the user's alerts."""
+"""Reads the user's Prometheus alert rules, and when their alerts fired, from a run's recorded events."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final, NamedTuple
 
 import msgspec
 
+from reports.alerts.selector import selector_of
 from reports.phrases import seconds
 from reports.rundir import Event
 from reports.rundir.verdict import AlertRecord, Muted
@@ -19,9 +20,13 @@ GROUP_WAIT_S: Final = 30.0
 DELIVERY_S: Final = 10.0
 """An alert that fires for so long must have reached Alertmanager."""
 NOT_MUTED: Final[tuple[Muted, None]] = ("", None)
+START_S: Final = 15.0
+"""How long a Prometheus that was restarted may take to answer."""
 
 
 class Rule(msgspec.Struct, frozen=True):
+    """One of the user's Prometheus alert rules, as the run has recorded it."""
+
     name: str
     labels: dict[str, str]
     query: str
@@ -30,6 +35,8 @@ class Rule(msgspec.Struct, frozen=True):
 
 
 class Gap(NamedTuple):
+    """A period in which the user's alerts could not be watched, and why."""
+
     begin_s: float
     end_s: float
     why: str
@@ -38,11 +45,18 @@ class Gap(NamedTuple):
     def text(self) -> str:
         return f"from {seconds(self.begin_s)} to {seconds(self.end_s)}, {self.why}"
 
+    def ends_with_restart(self, restart_s: float) -> bool:
+        """A restart after which Prometheus stays away does not explain that. One is noticed up to a second late."""
+        return max(self.begin_s, self.end_s - START_S) <= restart_s <= self.end_s + 1
+
 
 @dataclass
 class Watched:
+    """A run's record of the user's Prometheus: its rules, their alerts, and the periods without data."""
+
     rules: list[Rule]
     has_alertmanager: bool
+    pages: str = ""
     alerts: list[AlertRecord] = field(default_factory=list)
     """In the order in which they began."""
     gaps: list[Gap] = field(default_factory=list)
@@ -50,6 +64,10 @@ class Watched:
     """Why rules could not be evaluated."""
     series: dict[str, dict[str, list[list[float]]]] = field(default_factory=dict)
     """For each silent rule and each of its selectors, the periods in which that had series."""
+
+    def is_paging(self, name: str, labels: Mapping[str, str]) -> bool:
+        """Without ``pages``, every alert counts."""
+        return not self.pages or selector_of(self.pages).matches(name, labels)
 
     def gap_within(self, begin_s: float = 0.0, end_s: float = math.inf) -> Gap | None:
         return next((gap for gap in self.gaps if gap.begin_s < end_s and gap.end_s > begin_s), None)
@@ -60,7 +78,8 @@ def watched_in(events: Sequence[Event]) -> Watched | None:
     states = {event["state"]: event for event in events if event.get("event") == "alerts"}
     if "begin" not in states:
         return None
-    watched = Watched(msgspec.convert(states["begin"]["rules"], list[Rule]), states["begin"]["alertmanager"])
+    begin = states["begin"]
+    watched = Watched(msgspec.convert(begin["rules"], list[Rule]), begin["alertmanager"], begin.get("pages", ""))
     for event in events:
         if event.get("event") == "alerts" and event["state"] == "gap":
             watched.gaps.append(Gap(event["t"] - event["seconds"], event["t"], event["why"]))
@@ -94,6 +113,8 @@ def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertReco
     firing = [event for event in story if event["state"] == "firing"]
     cleared_s = last["t"] if last["state"] == "inactive" else None
     muted, unmuted_s = _muted(firing, cleared_s or end_s) if firing and watched.has_alertmanager else NOT_MUTED
+    if not watched.is_paging(first["name"], first["labels"]):
+        muted, unmuted_s = "not-paging", None
     return AlertRecord(
         name=first["name"],
         labels=first["labels"],

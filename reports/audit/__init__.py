@@ -1,1 +1,1 @@
-"""The result of an audit, and its reports."""
+"""Defines the result of an audit (fault experiments on private copies of a Compose project), and renders it."""

@@ -1,4 +1,7 @@
-"""``audit.json``, version 1. Within a schema number fields are added, never renamed or removed."""
+"""Defines the format of ``audit.json``, which holds an audit's experiments, findings and what it has not tested.
+
+This is version 1. Within a schema number fields are added, never renamed or removed.
+"""
 
 from __future__ import annotations
 
@@ -10,23 +13,30 @@ from typing import Literal
 
 import msgspec
 
-from blackstart.claims import UNTESTED, Claim, Stop, Word, decide
+from blackstart.claims import UNTESTED, Claim, Decision, Stop, Word, decide
 from blackstart.excuses import Excused
-from reports.checkers.journey import fates_in_words
+from reports.alerts.grading import UNNOTICED, word_for_telling
+from reports.checkers.application_writes import fates_in_words
 from reports.phrases import counted, listed
+from reports.rehearsals import wording_of
 from reports.rundir.verdict import AlertGrade
 
+ALERT_WITHIN_S = 900.0
 KINDS = {
     "loss": "Lost writes",
     "corrupt": "A damaged database",
     "ephemeral": "Data outside a volume",
+    "restore": "The backup does not restore",
     "duplicate": "Work done twice",
+    "upgrade": "An unsafe upgrade",
     "down": "A service stays down",
     "recovery": "Routes do not recover",
+    "surge": "No recovery from a surge",
     "overload": "Lasting overload",
     "late": "Writes appear late",
     "hang": "No timeout",
     "cache": "Hard dependency on a cache",
+    "stop": "An unclean stop",
     "unnoticed": "Harm without an alert",
 }
 """The kinds of finding, worst first."""
@@ -55,7 +65,10 @@ _WITHOUT_FAULT = {"loss": "writes are lost", "duplicate": "writes are duplicated
 
 
 class Cell(msgspec.Struct, frozen=True):
-    """What one fault did to one route. ``error`` is the most frequent."""
+    """The effect of one fault on one HTTP route: a cell in an audit's table of routes by fault.
+
+    ``error`` is the most frequent.
+    """
 
     effect: Literal["unaffected", "slower", "errors", "hangs", "unknown"]
     text: str
@@ -65,6 +78,8 @@ class Cell(msgspec.Struct, frozen=True):
 
 
 class Writes(msgspec.Struct, frozen=True):
+    """The numbers of acknowledged and lost writes, and how many seconds of writes were lost."""
+
     acknowledged: int
     lost: int
     lost_s: float | None
@@ -77,7 +92,10 @@ class Writes(msgspec.Struct, frozen=True):
 
 
 class Control(msgspec.Struct, kw_only=True):
-    """A loss that the audit has planted, by putting volumes back to an earlier state."""
+    """A data loss that an audit has planted, to test whether its journeys notice it.
+
+    It is planted by putting volumes back to an earlier state.
+    """
 
     volumes: list[tuple[str, str]]
     """Each with its service and its path."""
@@ -105,7 +123,10 @@ def volumes_in_words(volumes: Iterable[tuple[str, str]]) -> str:
 
 
 class Outcome(msgspec.Struct, kw_only=True):
-    """One experiment. ``recovery_s`` is None if it had not recovered after ``waited_s``."""
+    """The result of one experiment of an audit: what its fault did to routes and writes, and how long recovery took.
+
+    ``recovery_s`` is None if the project had not recovered after ``waited_s``.
+    """
 
     name: str
     title: str
@@ -134,6 +155,8 @@ class Outcome(msgspec.Struct, kw_only=True):
     """What it has looked at in all its plays: how many of each ``container``, ``request``, ``write`` and ``file``."""
     tests_journeys: bool = False
     """Whether it cuts the power of a volume in which a control has found the journeys' data."""
+    notes: list[str] = []
+    """Of a rehearsal: what it has shown, and its limits."""
 
     @property
     def proof(self) -> str:
@@ -173,23 +196,28 @@ class AlertOutcome(msgspec.Struct, kw_only=True):
     title: str
     run: str
     grade: AlertGrade
+    is_late: bool = False
+    """Whether its alert was pending, and would have fired later than ``--alert-within`` allows."""
 
     @property
     def is_unnoticed(self) -> bool:
-        return self.grade.grade in ("missed", "muted")
+        return self.grade.grade in UNNOTICED or self.is_late
 
     @property
     def sentence(self) -> str:
         return f"When {self.title}: {self.grade.text}."
 
-    def as_claim(self) -> Claim:
+    def as_claim(self, pages: str) -> Claim:
         """That the experiment was played. What the alerts missed is said, but is a finding only on request."""
-        text = f"nobody is paged when {self.title}" if self.is_unnoticed else ""
+        nobody = f"nobody is {word_for_telling(pages)}" + (" in time" if self.is_late else "")
+        text = f"{nobody} when {self.title}" if self.is_unnoticed else ""
         return Claim(self.name, "held", text, evidence=self.grade.harm.sent)
 
 
 class Finding(msgspec.Struct, kw_only=True):
-    """A flaw that was ``seen`` in so many of the first experiment's ``plays``.
+    """A weakness that an audit has shown, with the experiments that show it and the remedy.
+
+    It was ``seen`` in so many of the first experiment's ``plays``.
 
     ``id`` is the same in every audit; paths are relative to the audit's directory.
     """
@@ -209,6 +237,8 @@ class Finding(msgspec.Struct, kw_only=True):
     log: str = ""
     """The lines of the services' logs that explain it."""
     remedy: str = ""
+    is_minor: bool = False
+    """Whether it ranks after all others, as a hang that a proxy ends after its default minute."""
     labels: list[str] = []
     """What accepts it for the experiments that have shown it, and for no others. Set when the audit ends."""
 
@@ -221,6 +251,8 @@ class Finding(msgspec.Struct, kw_only=True):
         return Claim(self.id, "refuted", self._clause(), self.seen, accepted=self.accepted)
 
     def _clause(self) -> str:
+        if rehearsed := wording_of(self.id):
+            return rehearsed.failure
         _, service, *cause = self.id.split(":")
         if service == WITHOUT_FAULT:
             return f"{_WITHOUT_FAULT[self.kind]} without any fault"
@@ -241,12 +273,15 @@ def as_label(text: str) -> str:
     return re.sub(r"[\s,;#]+", "-", text)
 
 
-def _worst_first(finding: Finding) -> tuple[bool, int, str]:
-    return finding.accepted, list(KINDS).index(finding.kind), finding.id
+def _worst_first(finding: Finding) -> tuple[bool, bool, int, str]:
+    return finding.accepted, finding.is_minor, list(KINDS).index(finding.kind), finding.id
 
 
 class Untested(msgspec.Struct, frozen=True):
-    """With ``blocks``, the audit cannot pass unless it is accepted. Otherwise the user or an excuse left it out."""
+    """Something that an audit has not tested, and why.
+
+    With ``blocks``, the audit cannot pass unless it is accepted. Otherwise the user or an excuse left it out.
+    """
 
     id: str
     why: str
@@ -263,6 +298,8 @@ class Untested(msgspec.Struct, frozen=True):
 
 
 class ServiceInfo(msgspec.Struct, frozen=True):
+    """One service of the audited project."""
+
     name: str
     tier: int
     store: str
@@ -273,7 +310,10 @@ class ServiceInfo(msgspec.Struct, frozen=True):
 
 
 class Dependency(msgspec.Struct, frozen=True):
-    """A link that was seen or is declared, and what ``use`` it had without a fault."""
+    """A dependency of one service of an audited project on another, which was seen or is declared.
+
+    ``use`` says what used it without a fault.
+    """
 
     caller: str
     service: str
@@ -284,6 +324,8 @@ class Dependency(msgspec.Struct, frozen=True):
 
 
 class Audit(msgspec.Struct, kw_only=True):
+    """The result of an audit: the contents of ``audit.json``."""
+
     schema: int = 1
     project: str
     verdict: Word = "invalid"
@@ -294,6 +336,8 @@ class Audit(msgspec.Struct, kw_only=True):
     """With the options that decide what the copy is."""
     load_options: str = ""
     """Those that decide what the load is."""
+    rehearsal_options: dict[str, str] = {}
+    """By experiment, the option that asks for it."""
     seconds: float = 0.0
     copies: int = 1
     beyond_budget: int = 0
@@ -314,6 +358,11 @@ class Audit(msgspec.Struct, kw_only=True):
     claims: list[Claim] = []
     alerts: list[AlertOutcome] = []
     controls: list[Control] = []
+    unclean_stops: list[str] = []
+    """The services that did not end at their stop signal, and were killed."""
+    pages: str = ""
+    """The selector of the alerts that page; empty if the user has not said which do."""
+    alert_within_s: float = ALERT_WITHIN_S
 
     def _broad_acceptance(self, finding_id: str) -> str:
         """The id that accepts a finding in every experiment, if the user has given one."""
@@ -349,15 +398,33 @@ class Audit(msgspec.Struct, kw_only=True):
         if finding.experiments == ["baseline"]:
             return f"{self.command} {self.load_options}".rstrip()
         if not finding.playbook:
-            required = "--require-alerts" if finding.kind == "unnoticed" else ""
+            required = self._alert_options() if finding.kind == "unnoticed" else ""
+            required = self.rehearsal_options.get(finding.experiments[0], required)
             return " ".join(
                 filter(None, [self.command, self.load_options, required, f"--only={finding.experiments[0]}"])
             )
         files = ["--play", f"{self.directory}/{finding.playbook}", "--targets", f"{self.directory}/{finding.targets}"]
         return f"{self.command} {shlex.join(files)}"
 
+    def _alert_options(self) -> str:
+        options = ["--require-alerts"]
+        if self.pages:
+            options.append(f"--pages={self.pages}")
+        if self.alert_within_s != ALERT_WITHIN_S:
+            options.append(f"--alert-within={self.alert_within_s:g}s")
+        return shlex.join(options)
+
     def conclude(self, stop: Stop | None = None) -> None:
         """Decide the verdict. ``stop`` says why the series ended early."""
+        decision = self.decision(stop)
+        self.verdict, self.headline, self.claims = decision
+        self.exit_code = decision.exit_code
+        for finding in self.findings:
+            finding.labels = [label_of(finding.id, experiment) for experiment in finding.experiments]
+            if broad := self._broad_acceptance(finding.id):
+                self.headline += f" Accepting {broad} has covered {listed(finding.experiments)}."
+
+    def decision(self, stop: Stop | None) -> Decision:
         scope = f"{counted(len(self.services), 'service')} and {counted(len(self.routes), 'route')}"
         played = len(self.experiments) + len(self.alerts)
         experiments = counted(played + self.beyond_budget, "experiment")
@@ -368,13 +435,7 @@ class Audit(msgspec.Struct, kw_only=True):
             setting = ""
         elif stop is not None:
             setting += f", before the audit was {stop.word}"
-        decision = decide(self._claims(stop), "The project", setting, self.accepted, stop)
-        self.verdict, self.headline, self.claims = decision
-        self.exit_code = decision.exit_code
-        for finding in self.findings:
-            finding.labels = [label_of(finding.id, experiment) for experiment in finding.experiments]
-            if broad := self._broad_acceptance(finding.id):
-                self.headline += f" Accepting {broad} has covered {listed(finding.experiments)}."
+        return decide(self._claims(stop), "The project", setting, self.accepted, stop)
 
     def _claims(self, stop: Stop | None) -> Iterator[Claim]:
         yield from (finding.as_claim() for finding in self.findings)
@@ -386,7 +447,7 @@ class Audit(msgspec.Struct, kw_only=True):
                 yield replace(outcome.as_claim(), text=self.proof_of(outcome) or clause)
         for alerted in self.alerts:
             if alerted.name not in involved:
-                claim = alerted.as_claim()
+                claim = alerted.as_claim(self.pages)
                 yield replace(claim, text=claim.text or clause)
         for gap in self.untested:
             yield replace(gap.as_claim(), stopped=stop is not None)

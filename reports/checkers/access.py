@@ -1,4 +1,4 @@
-"""What the linearizability check needs to know of an operation on one item, and how its messages name things."""
+"""Defines the interface of a read or write for the linearizability checker, and the terms of its violation messages."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class Access(Protocol):
 
 
 class Terms(NamedTuple):
-    """The words of messages, which differ between a DynamoDB table and a register in Jepsen's form."""
+    """The wording with which the linearizability checker describes operations and values in its findings.
+
+    It differs between a DynamoDB table and a register in Jepsen's form.
+    """
 
     describe: Callable[[Any], str] = describe
     absent: str = "no item"

@@ -1,9 +1,9 @@
-"""Alarms: did each fire when the probes on record say that it must, and only then?
+"""Checks that each alarm fired when the canaries' recorded probes say that it must, and only then.
 
 The windows are counted again from the probes, by code of its own that shares nothing with what raised the alarms
-(``canaries/alarms.py``). The rule: below the threshold in two of the last three windows fires, two good ones of three
-clear, a window without data argues for nothing. The region is every canary through every endpoint; a zone is its
-endpoint as the middle one of the canaries sees it, of two the worse one.
+(``canaries/alarms/evaluation.py``). The rule: below the threshold in two of the last three windows fires, two good ones
+of three clear, a window without data argues for nothing. The region is every canary through every endpoint; a zone is
+its endpoint as the middle one of the canaries sees it, of two the worse one.
 
 Standalone canaries with long windows also fire early, between two windows, once every probe has failed for
 ``outage_s``. Good windows from before the end of such an outage need not clear the alarm.
@@ -38,7 +38,7 @@ STUCK_S = 15.0
 
 
 class RecordedRule(NamedTuple):
-    """Recorded alarm settings; times are on the boot clock."""
+    """The settings by which a run's alarms were evaluated, as its events record them. Times are on the boot clock."""
 
     begin_boot: float
     window_s: float
@@ -89,6 +89,8 @@ class Outage(NamedTuple):
 
 @dataclass(slots=True)
 class Tally:
+    """The number of probes sent, and of those answered correctly."""
+
     sent: int = 0
     good: int = 0
 

@@ -63,7 +63,7 @@ def _doubt(entries: list[DamageEntry], faults: Sequence[str]) -> str:
     recorded = {entry.fault for entry in entries}
     missing = [repr(name) for name in faults if name not in recorded]
     if missing and "" not in recorded:  # an entry that names no fault may be that of any
-        return f"the ledger has no entry for {shortened(missing)}"
+        return f"the corruption ledger has no entry for {shortened(missing)}"
     if vague := [entry.id for entry in entries if entry.live is None and entry.repaired_s is None]:
         return f"it is not known whether {shortened(vague)} hit live bytes"
     return ""

@@ -1,8 +1,8 @@
 """Durability: is every acknowledged write present at the end, or superseded by a later one?
 
-The closing sweep reads every item strongly (``final``). An item has **lost** a write if its acknowledged writes, with
+The final reads fetch every item strongly (``final``). An item has **lost** a write if its acknowledged writes, with
 any of the unanswered ones, fit no order that respects real time and the predecessors they reported, and that ends in
-the value of the closing read. What other reads miss proves no loss: a replica that lags misses it too.
+the value of the final read. What other reads miss proves no loss: a replica that lags misses it too.
 
 They can cast doubt, though. A write is **missed** if a read that began after its acknowledgement saw an older state,
 and nothing shows that it was still there: neither it nor a later write that had taken effect by then is seen again. (A
@@ -41,6 +41,8 @@ _ended = attrgetter("ended_ns")
 
 
 class Losses(NamedTuple):
+    """The result of a search for lost writes: the findings, how much was examined, and any doubt."""
+
     findings: list[Finding]
     """One for each lost write."""
     examined: int

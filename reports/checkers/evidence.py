@@ -1,4 +1,4 @@
-"""What the history checkers look at: operations grouped by item, and how findings are worded.
+"""Groups a run's recorded operations by item for the checkers, and builds their findings and results.
 
 An item is a (table, key) pair; strong consistency is per item, so items are judged one by one.
 """
@@ -23,6 +23,7 @@ from reports.rundir import (
     read_history,
 )
 from reports.rundir.history import TRANSACTIONS
+from reports.violations import by_time, times_of
 
 FINDINGS_MAX = 20
 """How many findings a result carries; ``found`` counts all."""
@@ -83,7 +84,7 @@ class History:
 
 
 class Check(NamedTuple):
-    """A check of a run: its function, and how the report presents it."""
+    """The definition of one checker, such as durability: its function that judges a run, and how reports show it."""
 
     run: Callable[[RunDir, History], CheckResult]
     title: str
@@ -212,6 +213,17 @@ def conclude(
 def result_with(
     name: str, result: Literal["ok", "failed", "unknown"], why: str, looked_at: int, findings: Sequence[Finding] = ()
 ) -> CheckResult:
-    """A check's result, which counts all findings and carries the first of them."""
+    """A check's result, which counts all findings and carries the first of them, and the earliest."""
     carried = list(findings[:FINDINGS_MAX])
-    return CheckResult(name=name, result=result, why=why, looked_at=looked_at, findings=carried, found=len(findings))
+    earliest = by_time(name, findings)[:1]
+    if earliest and earliest[0] not in carried:
+        carried[-1:] = earliest
+    return CheckResult(
+        name=name,
+        result=result,
+        why=why,
+        looked_at=looked_at,
+        findings=carried,
+        found=len(findings),
+        found_at=times_of(name, findings),
+    )

@@ -1,4 +1,4 @@
-"""Runs the checkers of the entry point group ``blackstart.checkers``."""
+"""Finds and runs the checkers that plug-ins install in the entry point group ``blackstart.checkers``."""
 
 from __future__ import annotations
 

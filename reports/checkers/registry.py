@@ -1,4 +1,4 @@
-"""The checks by name, and running those that a plan requires."""
+"""Lists Blackstart's built-in checkers by name, and runs those that a run's plan requires."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OF_THE_HISTORY = {
     "eventual_reads": "reports.checkers.eventual_reads:CHECK",
     "transactions": "reports.checkers.transactions:CHECK",
     "consistency": "reports.checkers.promises.consistency:CHECK",
-    "journey": "reports.checkers.journey:CHECK",
+    "journey": "reports.checkers.application_writes:CHECK",
 }
 OF_THE_RUN = {
     "corruption": "reports.checkers.corruption:CHECK",

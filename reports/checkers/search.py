@@ -53,7 +53,7 @@ class Step(Protocol):
 
 
 class Candidate(NamedTuple):
-    """A step that is one operation, by its position in a history."""
+    """A single operation for the linearization search to order: its position in the history, and its start and end."""
 
     number: int
     last_start: int

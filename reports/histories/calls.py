@@ -18,13 +18,15 @@ MISMATCH = "mismatch"
 
 
 class Unreadable(InputError):
-    """A history is malformed."""
+    """A Jepsen history is malformed, so that its operations cannot be read."""
 
     def __init__(self, line: int, problem: str) -> None:
         super().__init__(f"line {line}: {problem}")
 
 
 class Recording(NamedTuple):
+    """A Jepsen history whose events have been paired into calls."""
+
     calls: list[Call]
     """In order of invocation."""
     timed: bool

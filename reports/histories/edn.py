@@ -46,6 +46,8 @@ class Map(dict[Any, Any]):
 
 
 class Malformed(Exception):
+    """A syntax error at ``offset`` in the text of a history."""
+
     def __init__(self, offset: int, problem: str) -> None:
         super().__init__(problem)
         self.offset = offset

@@ -1,1 +1,1 @@
-"""What people read: ``report.html`` (:mod:`reports.render.page`), ``junit.xml``, and the comparison of two runs."""
+"""Renders results for people and CI: ``report.html`` (:mod:`.page`), ``junit.xml``, and the comparison of two runs."""

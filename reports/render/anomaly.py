@@ -1,54 +1,111 @@
-"""Lays out an anomaly's example: a timeline with a row for each operation, and beside it the arrows of its cycle."""
+"""Lays out the diagram of a consistency anomaly: a timeline of the operations involved, and their dependencies.
+
+Each operation has a row, and beside the rows are the arrows of the anomaly's cycle.
+"""
 
 from __future__ import annotations
 
 import json
 import re
-from typing import Any
+from typing import Any, NamedTuple
 
 from reports.rundir import Finding
 
 ROW, LEFT, RIGHT = 46, 110, 1030
 BAR_MIN = 4
+SWING_DOWN, SWING_UP = 36, 90
+"""Arrows that point up swing wider, so that the two of a short cycle stay apart."""
 ELEMENTS_SHOWN = 3
+TONES = {"ok": "good", "fail": "failed"}
 _KEY_PREFIX = re.compile(r"(load/)?blackstart-\w+-")
 """The same for all keys of a run."""
 
 
-def picture(finding: Finding) -> dict[str, Any]:
+class Row(NamedTuple):
+    """The bar of one operation in an anomaly's diagram."""
+
+    x: int
+    y: int
+    width: int
+    tone: str
+    label: str
+
+
+class Arrow(NamedTuple):
+    """The arrow for a dependency between two operations in an anomaly's diagram."""
+
+    from_y: int
+    to_y: int
+    kind: str
+    swing: int
+
+
+class TimeAxis(NamedTuple):
+    """The time axis of an anomaly's diagram, which maps seconds to horizontal positions."""
+
+    y: int
+    from_s: float
+    to_s: float
+    left: int = LEFT
+    right: int = RIGHT
+
+    def x(self, at_s: float | None) -> int:
+        """An operation without an end lasts to the edge."""
+        if at_s is None:
+            return RIGHT
+        length_s = self.to_s - self.from_s or 1
+        return round(LEFT + (RIGHT - LEFT) * (at_s - self.from_s) / length_s)
+
+
+class Picture(NamedTuple):
+    """The diagram of an anomaly's example, with its explanation."""
+
+    anomaly: str
+    times: int
+    what: str
+    explanation: list[str]
+    rows: list[Row]
+    arrows: list[Arrow]
+    axis: TimeAxis
+
+
+def picture(finding: Finding) -> Picture:
     operations = finding["operations"]
-    moments = [at for it in operations for at in (it["invoked_s"], it["ended_s"]) if at is not None]
-    from_s, to_s = min(moments, default=0.0), max(moments, default=0.0)
-
-    def x(at: float | None) -> int:
-        return RIGHT if at is None else round(LEFT + (RIGHT - LEFT) * (at - from_s) / (to_s - from_s or 1))
-
-    y = {it["index"]: ROW * place + 28 for place, it in enumerate(operations)}
-    rows = [
-        {
-            "y": y[it["index"]],
-            "x": x(it["invoked_s"]),
-            "width": max(BAR_MIN, x(it["ended_s"]) - x(it["invoked_s"])),
-            "tone": {"ok": "good", "fail": "failed"}.get(it["outcome"], "unknown"),
-            "label": _label(it),
-        }
-        for it in operations
-    ]
-    # Arrows that point up swing wider, so that the two of a short cycle stay apart.
-    arrows = [
-        {"from": y[source], "to": y[target], "kind": kind, "swing": 36 if y[source] < y[target] else 90}
-        for source, kind, target in finding["cycle"]
-    ]
-    axis = {"left": LEFT, "right": RIGHT, "y": ROW * len(rows) + 8, "from_s": from_s, "to_s": to_s}
-    what, *explanation = (_KEY_PREFIX.sub("", text) for text in (finding["what"], *finding["explanation"]))
-    return {**finding, "what": what, "explanation": explanation, "rows": rows, "arrows": arrows, "axis": axis}
+    axis = _axis(operations)
+    rows = {}
+    for place, operation in enumerate(operations):
+        left = axis.x(operation["invoked_s"])
+        width = max(BAR_MIN, axis.x(operation["ended_s"]) - left)
+        tone = TONES.get(operation["outcome"], "unknown")
+        rows[operation["index"]] = Row(left, ROW * place + 28, width, tone, _label(operation))
+    arrows = []
+    for source, kind, target in finding["cycle"]:
+        from_y, to_y = rows[source].y, rows[target].y
+        arrows.append(Arrow(from_y, to_y, kind, SWING_DOWN if from_y < to_y else SWING_UP))
+    what = _without_prefix(finding["what"])
+    explanation = [_without_prefix(text) for text in finding["explanation"]]
+    return Picture(finding["anomaly"], finding["count"], what, explanation, list(rows.values()), arrows, axis)
 
 
-def _label(it: dict[str, Any]) -> str:
-    steps = it["value"] if it["f"] == "txn" else [(it["f"], it["key"], it["value"])]
-    text = "; ".join(f"{f} {_KEY_PREFIX.sub('', key)} {_brief(value)}" for f, key, value in steps)
-    outcome = "" if it["outcome"] == "ok" else f" ({it['outcome']})"
-    return f"#{it['index']} through {it['node']}: {text}{outcome}"
+def _axis(operations: list[dict[str, Any]]) -> TimeAxis:
+    moments_s = []
+    for operation in operations:
+        moments_s += [at_s for at_s in (operation["invoked_s"], operation["ended_s"]) if at_s is not None]
+    return TimeAxis(ROW * len(operations) + 8, min(moments_s, default=0.0), max(moments_s, default=0.0))
+
+
+def _without_prefix(text: str) -> str:
+    return _KEY_PREFIX.sub("", text)
+
+
+def _label(operation: dict[str, Any]) -> str:
+    steps = [(operation["f"], operation["key"], operation["value"])]
+    if operation["f"] == "txn":
+        steps = operation["value"]
+    text = "; ".join(f"{function} {_without_prefix(key)} {_brief(value)}" for function, key, value in steps)
+    if operation["outcome"] != "ok":
+        text += f" ({operation['outcome']})"
+    return f"#{operation['index']} through {operation['node']}: {text}"
 
 
 def _brief(value: Any) -> str:

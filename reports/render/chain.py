@@ -7,21 +7,16 @@ lays the same cells out the other way round. What is shaded happened while the f
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from reports import wording
+from reports.figures import STEPS, recovery_step
 from reports.phrases import counted, seconds
-from reports.rundir import Chain, FaultRecord, Plan, Recovery, Step, Verdict
+from reports.render.layout import Section, html
+from reports.render.run import ReportedRun
+from reports.rundir import Chain, FaultRecord, Recovery, Step, Verdict
 from reports.system_report import Failover, SystemReport
-
-STEPS = (
-    ("detected", "Detected", "always healthy"),
-    ("writes", "Writes back", "never stopped"),
-    ("copies", "Three durable copies", "never fewer"),
-    ("whole", "Fully replicated", "all along"),
-)
-"""The links of a chain: their field, their title, and what is said where the partition never lost it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,78 +43,106 @@ class Picture:
     """One fault's recovery diagram. ``told`` is its text alternative."""
 
     fault: str
-    place: str
     rows: tuple[tuple[str, str], ...]
     columns: tuple[Column, ...]
     note: str
     told: str
 
 
-def pictures(verdict: Verdict, plan: Plan, system: SystemReport) -> list[Picture]:
+def section(run: ReportedRun) -> Iterator[Section]:
+    if diagrams := pictures(run.verdict, run.evidence.system):
+        figures = [f"{title.lower()}: {recovery_step(name, kept, run.verdict).text}" for name, title, kept in STEPS[1:]]
+        heading = f"Recovery at worst. {'; '.join(figures).capitalize()}"
+        yield Section("recovery", "Recovery", heading, html("sections/recovery", pictures=diagrams))
+
+
+def pictures(verdict: Verdict, system: SystemReport) -> list[Picture]:
     """Build a recovery diagram for each fault that affected a partition."""
     faults = {fault.name: fault for fault in verdict.faults}
-    return [
-        _picture(recovery, worst, fault, plan, system.failovers(fault, verdict))
-        for recovery in verdict.recovery
-        if (worst := recovery.worst or _of_the_whole(recovery)) and (fault := faults.get(recovery.fault))
-    ]
+    diagrams = []
+    for recovery in verdict.recovery:
+        worst = recovery.worst or _of_the_whole(recovery)
+        fault = faults.get(recovery.fault)
+        if worst is not None and fault is not None:
+            diagrams.append(_picture(recovery, worst, fault, system.failovers(fault, verdict)))
+    return diagrams
 
 
 def _of_the_whole(recovery: Recovery) -> Chain | None:
     """Build cluster-wide recovery steps for runs of early releases, which had no partition records or log replicas."""
     if recovery.struck is not None or not recovery.redundancy_lost:
         return None
-    moments = (
-        recovery.detected_s,
-        recovery.writes_stopped_s,
-        recovery.redundancy_s,
-        recovery.whole_s or recovery.redundancy_s,
+    return Chain(
+        group="",
+        partition="",
+        detected=_step(recovery.detected_s),
+        writes=_step(recovery.writes_stopped_s),
+        copies=_step(recovery.redundancy_s),
+        whole=_step(recovery.whole_s or recovery.redundancy_s),
     )
-    detected, writes, copies, whole = (Step() if at is None else Step(state="again", after_s=at) for at in moments)
-    return Chain(group="", partition="", detected=detected, writes=writes, copies=copies, whole=whole)
 
 
-def _picture(recovery: Recovery, worst: Chain, fault: FaultRecord, plan: Plan, led: Mapping[str, Failover]) -> Picture:
-    shown = [("worst" if recovery.struck != 1 else "partition", worst)]
+def _step(after_s: float | None) -> Step:
+    if after_s is None:
+        return Step()
+    return Step(state="again", after_s=after_s)
+
+
+def _picture(recovery: Recovery, worst: Chain, fault: FaultRecord, failovers: Mapping[str, Failover]) -> Picture:
+    chains = {"partition" if recovery.struck == 1 else "worst": worst}
     if recovery.typical is not None and recovery.typical != worst:
-        shown.append(("typical", recovery.typical))
-    columns = [
-        Column(name, title, tuple(_cell(getattr(chain, name), kept, fault) for _, chain in shown))
-        for name, title, kept in STEPS
-    ]
+        chains["typical"] = recovery.typical
+    columns = []
+    for name, title, kept in STEPS:
+        cells = [_cell(getattr(chain, name), kept, fault) for chain in chains.values()]
+        columns.append(Column(name, title, tuple(cells)))
     told = wording.chain(recovery, worst)
-    if led:
-        suspected, elected = zip(*(_failover(chain, led, fault) for _, chain in shown), strict=True)
+    if failovers:
+        suspected, elected = zip(*(_failover(chain, failovers, fault) for chain in chains.values()), strict=True)
         columns[1:1] = [Column("suspected", "Leader suspected", suspected), Column("elected", "New leader", elected)]
         told += f". Leader suspected: {suspected[0].figure}; new leader: {elected[0].figure}"
-    rows = tuple((which, chain.partition or "of each step") for which, chain in shown)
-    place = f"{fault.kind} on {wording.place_in(plan, fault.targets)}"
-    note = f"{counted(recovery.struck or 0, 'partition was', 'partitions were')} affected."
-    if recovery.struck is None:
-        note = "This run recorded the cluster as a whole."
-    if led:
-        note += f" {counted(len(led), 'partition')} got a new leader."
-    return Picture(fault.name, place, rows, tuple(columns), note, told)
+    rows = tuple((which, chain.partition or "of each step") for which, chain in chains.items())
+    return Picture(fault.name, rows, tuple(columns), _note(recovery, len(failovers)), told)
 
 
-def _failover(chain: Chain, led: Mapping[str, Failover], fault: FaultRecord) -> tuple[StepCell, StepCell]:
-    """The diagram cells for when a partition's leader was suspected and replaced; for a combined chain, the latest."""
-    its = [one for partition, one in led.items() if chain.partition in ("", partition)]
+def _note(recovery: Recovery, failovers: int) -> str:
+    note = "This run recorded the cluster as a whole."
+    if recovery.struck is not None:
+        partitions = counted(recovery.struck, "partition")
+        note = f"{partitions} lost a copy or stopped taking writes; the control plane's own data counts as one."
+    if failovers:
+        note += f" {counted(failovers, 'partition')} got a new leader."
+    return note
 
-    def latest(moments: Sequence[float], kept: str) -> StepCell:
-        return _cell(Step(state="again", after_s=max(moments)) if moments else Step(state="kept"), kept, fault)
 
-    suspicions = [one.suspected_s for one in its if one.suspected_s is not None]
-    return latest(suspicions, "no"), latest([one.elected_s for one in its], "none")
+def _failover(chain: Chain, failovers: Mapping[str, Failover], fault: FaultRecord) -> tuple[StepCell, StepCell]:
+    """The cells for when a partition's leader was suspected and replaced; for a combined chain, the latest."""
+    own = [failover for partition, failover in failovers.items() if chain.partition in ("", partition)]
+    suspected_s = [failover.suspected_s for failover in own if failover.suspected_s is not None]
+    elected_s = [failover.elected_s for failover in own]
+    return _cell(_latest(suspected_s), "no", fault), _cell(_latest(elected_s), "none", fault)
+
+
+def _latest(moments_s: Sequence[float]) -> Step:
+    if not moments_s:
+        return Step(state="kept")
+    return _step(max(moments_s))
 
 
 def _cell(step: Step, kept: str, fault: FaultRecord) -> StepCell:
-    if step.state != "again" or step.after_s is None:
-        figure, tone = {"kept": (kept, "kept"), "never": ("not in this run", "never")}.get(step.state, ("–", "unknown"))
-        return StepCell(figure, "", tone, step.state == "kept")
-    injected, healed = fault.injected_s or 0.0, fault.healed_s
-    late = None if healed is None else injected + step.lost_s + step.after_s - healed
-    if late is None or late <= 0:
-        figure, first = seconds(step.after_s), seconds(step.lost_s + step.after_s)
-        return StepCell(figure, "" if first == figure else f"first write {first} after the fault began", "again", True)
-    return StepCell(seconds(step.after_s), f"{seconds(late)} after the fault was reverted", "again", False)
+    if step.state == "kept":
+        return StepCell(kept, "", "kept", during=True)
+    if step.state == "never":
+        return StepCell("not in this run", "", "never", during=False)
+    if step.state == "unknown" or step.after_s is None:
+        return StepCell("–", "", "unknown", during=False)
+    figure = seconds(step.after_s)
+    since_injection_s = step.lost_s + step.after_s
+    reached_s = (fault.injected_s or 0.0) + since_injection_s
+    if fault.healed_s is not None and reached_s > fault.healed_s:
+        note = f"{seconds(reached_s - fault.healed_s)} after the fault was reverted"
+        return StepCell(figure, note, "again", during=False)
+    note = ""
+    if seconds(since_injection_s) != figure:
+        note = f"first write {seconds(since_injection_s)} after the fault began"
+    return StepCell(figure, note, "again", during=True)

@@ -1,56 +1,107 @@
-"""The report's excerpts from the nodes' logs: their panics, and what they said around a violation and each fault."""
+"""Selects the unusual lines of the nodes' logs at a run's key moments, for the report.
+
+A line is unusual unless one like it was logged while the load ran without a fault. So connections, slow queries and
+whatever else a node always says stay out.
+"""
 
 from __future__ import annotations
 
+import math
 import re
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from reports.judge import Evidence
-from reports.rundir import Verdict
-from reports.rundir.logs import LogLine, read_log_lines, shape_of
+from reports.phrases import shortened, truncated
+from reports.render.lanes import Remark
+from reports.rundir import Event, FaultRecord, Verdict
+from reports.rundir.logs import LogLine
 from reports.violations import violation_times
 
 BEFORE_S, AFTER_S = 0.5, 5.0
+BOOT_S = 2.0
+"""A node speaks before its boot is confirmed."""
 LINES_A_NODE = 12
 LAST_LINES = 4
 """Of those, so many are the node's last: a program that gives up says why at the end."""
 LINE_CHARACTERS = 400
 FAULTS_MAX = 20
+REMARKS_MAX = 4
+REMARK_CHARACTERS = 200
 PANIC = re.compile(
     r"\bpanic(:|ked\b)|\bPANIC\b|\"level\": ?\"(panic|fatal)\"|fatal error:|Segmentation fault|SIGSEGV|SIGABRT"
     r"|(?i:assertion\b.*\bfail|failing assertion)|BUG REPORT START|core dumped|OutOfMemoryError"
 )
+TROUBLE = re.compile(
+    r"error|fatal|fail|warn|exception|cannot|can't|could not|refus|denied|timeout|timed out|no space|corrupt|damage"
+    r"|lost|crash|abort|interrupted|not properly|invalid|recover|roll(ing|ed)? ?back|truncat|suspect|trouble|\bdown\b",
+    re.IGNORECASE,
+)
 
 
 class Excerpt(NamedTuple):
+    """A titled excerpt of the nodes' logs, and how many of its lines are left out."""
+
     title: str
     lines: list[LogLine]
     left_out: int
     is_open: bool
 
 
-def excerpts(evidence: Evidence, verdict: Verdict) -> list[Excerpt]:
-    start_wall_s = next((event["wall"] - event["t"] for event in evidence.events if "wall" in event), 0.0)
-    lines = read_log_lines(evidence.run.nodes, start_wall_s)
-    times = [line.t for line in lines]
+def unusual(lines: Sequence[LogLine], events: Sequence[Event], faults: Sequence[FaultRecord]) -> list[LogLine]:
+    """The lines of a kind that no node logged between the start of the load and the first fault; and all panics."""
+    starts_s = [event["t"] for event in events if event.get("phase") == "steady-before"]
+    calm_since_s = min(starts_s, default=0.0)
+    injected_s = [fault.injected_s for fault in faults if fault.injected_s is not None]
+    # Without a fault there is no time to compare with, and what the nodes say may be why none was injected.
+    calm_until_s = min(injected_s, default=0.0) - BEFORE_S
+    usual = {line.kind for line in lines if calm_since_s <= line.t < calm_until_s}
+    return [line for line in lines if line.kind not in usual or PANIC.search(line.text)]
+
+
+def remarks(lines: Sequence[LogLine], moments_s: Sequence[float]) -> list[Remark]:
+    """The most telling lines around these moments, by time. Nodes that say the same share a remark."""
+
+    def distance_s(line: LogLine) -> float:
+        offsets_s = [line.t - moment_s for moment_s in moments_s]
+        return min((abs(offset_s) for offset_s in offsets_s if -BOOT_S <= offset_s <= AFTER_S), default=math.inf)
+
+    def rank(line: LogLine) -> tuple[bool, bool, float]:
+        return not PANIC.search(line.text), not TROUBLE.search(line.text), distance_s(line)
+
+    by_kind: defaultdict[str, list[LogLine]] = defaultdict(list)
+    for line in lines:
+        if distance_s(line) < math.inf or PANIC.search(line.text):
+            by_kind[line.kind].append(line)
+    alike = sorted(by_kind.values(), key=lambda same: min(map(rank, same)))
+    chosen = []
+    for same in alike[:REMARKS_MAX]:
+        line = min(same, key=rank)
+        nodes = dict.fromkeys([line.node, *(other.node for other in same)])
+        chosen.append(Remark(line.t, shortened(list(nodes), 1), truncated(line.text, REMARK_CHARACTERS)))
+    return sorted(chosen)
+
+
+def excerpts(lines: Sequence[LogLine], verdict: Verdict) -> list[Excerpt]:
+    """The panics, and the lines around the first violation and each fault."""
+    times_s = [line.t for line in lines]
 
     def between(title: str, begin_s: float, end_s: float, *, is_open: bool = False) -> Excerpt:
-        return _excerpt(title, lines[bisect_left(times, begin_s) : bisect_left(times, end_s)], is_open=is_open)
+        return _excerpt(title, lines[bisect_left(times_s, begin_s) : bisect_left(times_s, end_s)], is_open=is_open)
 
-    found = [_excerpt("Panics and crashes", [line for line in lines if PANIC.search(line.text)], is_open=True)]
-    if violations := violation_times(verdict):
-        first_s = violations[0]
-        found.append(between(f"Around the first violation, at {first_s:.1f} s", first_s - 2, first_s + 3, is_open=True))
+    panics = [line for line in lines if PANIC.search(line.text)]
+    candidates = [_excerpt("Panics and crashes", panics, is_open=True)]
+    if violations_s := violation_times(verdict):
+        first_s = violations_s[0]
+        title = f"Around the first violation, at {first_s:.1f} s"
+        candidates.append(between(title, first_s - 2, first_s + 3, is_open=True))
     for fault in verdict.faults[:FAULTS_MAX]:
-        for verb, at_s in (("began", fault.injected_s), ("ended", fault.healed_s)):
+        for verb, at_s, early_s in (("began", fault.injected_s, BEFORE_S), ("ended", fault.healed_s, BOOT_S)):
             if at_s is not None:
-                # A node speaks before its boot is confirmed.
-                begin_s = at_s - (BEFORE_S if verb == "began" else 4 * BEFORE_S)
-                found.append(between(f"When '{fault.name}' {verb}, at {at_s:.1f} s", begin_s, at_s + AFTER_S))
-    return [excerpt for excerpt in found if excerpt.lines]
+                title = f"When '{fault.name}' {verb}, at {at_s:.1f} s"
+                candidates.append(between(title, at_s - early_s, at_s + AFTER_S))
+    return [excerpt for excerpt in candidates if excerpt.lines]
 
 
 def _excerpt(title: str, lines: Sequence[LogLine], *, is_open: bool) -> Excerpt:
@@ -62,10 +113,10 @@ def _first_and_last(lines: Iterable[LogLine]) -> list[LogLine]:
     """Each node's first and last lines, without those that repeat an earlier one with other numbers."""
     by_node: dict[str, dict[str, LogLine]] = defaultdict(dict)
     for line in lines:
-        by_node[line.node].setdefault(shape_of(line.text), line)
+        by_node[line.node].setdefault(line.kind, line)
     shown = []
-    for by_shape in by_node.values():
-        distinct = list(by_shape.values())
+    for by_kind in by_node.values():
+        distinct = list(by_kind.values())
         if len(distinct) > LINES_A_NODE:
             del distinct[LINES_A_NODE - LAST_LINES : -LAST_LINES]
         shown += distinct

@@ -1,4 +1,4 @@
-"""One report over the game days of a suite: ``report.html``, ``junit.xml`` and ``suite.json``."""
+"""Writes the combined ``report.html``, ``junit.xml`` and ``suite.json`` of a suite of game days."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree as Xml
 
-import jinja2
+from reports.phrases import printable
+from reports.render.layout import html, style
 
 SUMMARY = "suite.json"
-TEMPLATES = Path(__file__).with_name("templates")
 NOT_PLAYED = "not played"
 WEIGHTIEST_FIRST = (1, 4, 2, 3)
 """Exit codes: a finding is never hidden behind a run that proved nothing."""
@@ -29,33 +29,32 @@ class Played(NamedTuple):
 
 
 def exit_code(played: Sequence[Played]) -> int:
-    return next((code for code in WEIGHTIEST_FIRST if any(one.exit_code == code for one in played)), 0)
+    codes = {entry.exit_code for entry in played}
+    return next((code for code in WEIGHTIEST_FIRST if code in codes), 0)
 
 
 def publish(directory: Path, played: Sequence[Played]) -> None:
     """Write a suite's ``suite.json``, ``junit.xml`` and ``report.html`` to ``directory``."""
     code = exit_code(played)
     verdict = {0: "passed", 1: "failed"}.get(code, "invalid")
-    summary = {"schema": 1, "verdict": verdict, "exit_code": code, "runs": [one._asdict() for one in played]}
+    summary = {"schema": 1, "verdict": verdict, "exit_code": code, "runs": [entry._asdict() for entry in played]}
     (directory / SUMMARY).write_text(json.dumps(summary) + "\n")
     suites = Xml.Element("testsuites")
-    for one in played:
-        suites.extend(Xml.parse(directory / one.run / "junit.xml").getroot() if one.run else [_without_run(one)])
+    for entry in played:
+        if entry.run:
+            suites.extend(Xml.parse(directory / entry.run / "junit.xml").getroot())
+        else:
+            suites.append(_without_run(entry))
     Xml.ElementTree(suites).write(directory / "junit.xml", encoding="utf-8", xml_declaration=True)
-    page = plain_page("suite.html.j2", name=directory.name, verdict=verdict, played=played)
+    page = html("suite", name=directory.name, verdict=verdict, played=played, style=style("report.css"))
     (directory / "report.html").write_text(page, encoding="utf-8")
 
 
-def plain_page(template: str, **values: object) -> str:
-    """Render a page that has the report's style and no script."""
-    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(TEMPLATES), autoescape=True)
-    style = "".join((TEMPLATES / name).read_text(encoding="utf-8") for name in ("base.css", "report.css"))
-    return templates.get_template(template).render(style=style, **values)
-
-
-def _without_run(one: Played) -> Xml.Element:
-    element, count = ("skipped", "skipped") if one.verdict == NOT_PLAYED else ("error", "errors")
-    suite = Xml.Element("testsuite", {"name": one.playbook, "tests": "1", count: "1"})
-    case = Xml.SubElement(suite, "testcase", classname=f"{one.playbook}.run", name=one.verdict)
-    Xml.SubElement(case, element, message="".join(it if it.isprintable() else " " for it in one.why))
+def _without_run(entry: Played) -> Xml.Element:
+    element, count = "error", "errors"
+    if entry.verdict == NOT_PLAYED:
+        element, count = "skipped", "skipped"
+    suite = Xml.Element("testsuite", {"name": entry.playbook, "tests": "1", count: "1"})
+    case = Xml.SubElement(suite, "testcase", classname=f"{entry.playbook}.run", name=entry.verdict)
+    Xml.SubElement(case, element, message=printable(entry.why))
     return suite

@@ -11,19 +11,46 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
-
-from markupsafe import Markup
+from typing import NamedTuple
 
 from reports import regressions
-from reports.figures import FIGURES, Figure, FigureValue
+from reports.figures import FIGURES, FIGURES_BY_KEY, RESPONSE_FIGURES, Figure, FigureValue
 from reports.phrases import counted, seconds
-from reports.render.page import TEMPLATES, environment, style
+from reports.render.charts import nice_ceiling
+from reports.render.layout import html, script, style
 from reports.rundir import Verdict
 
 DRAWN = tuple(figure for figure in FIGURES if figure.key in ("availability", "writes", "copies", "whole"))
 """Recovery and availability."""
 TITLES = {"availability": "Load without a good answer"}
 """Titles of the figures that are drawn as their complement."""
+ENDINGS = {"passed": "passed", "failed": "failed", "invalid": "proved nothing"}
+
+
+class Column(NamedTuple):
+    """A column of the trend report's table of runs. A phone shows only the essential ones."""
+
+    key: str
+    title: str
+    is_essential: bool = False
+
+
+COLUMNS = (
+    Column("availability", "Load answered", is_essential=True),
+    Column("lost_writes", "Writes lost"),
+    Column("detected", "Detected"),
+    Column("writes", "Writes back", is_essential=True),
+    Column("copies", "Three durable copies"),
+    Column("whole", "Fully replicated", is_essential=True),
+)
+COLUMNS_OF_DRILLS = (
+    Column("time_to_alert", "To alert"),
+    Column("time_to_acknowledged", "To acknowledge", is_essential=True),
+    Column("time_to_cause", "To cause"),
+    Column("time_to_mitigated", "To mitigate", is_essential=True),
+    Column("failed_requests", "Requests failed"),
+    Column("lost_writes", "Writes lost", is_essential=True),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,12 +70,16 @@ class Point:
     def commit(self) -> str:
         """The run's short commit hash, with a star if there were uncommitted changes."""
         commit = self.verdict.commit
-        return commit[:7] + ("*" if commit.endswith(regressions.DIRTY) else "")
+        if commit.endswith(regressions.DIRTY):
+            return f"{commit[:7]}*"
+        return commit[:7]
 
     def cell(self, key: str) -> str:
         """The text of metric ``key`` for a table cell, with a no-break space between number and unit."""
         text = self.values[key].text
-        return text.replace(" ", "\N{NO-BREAK SPACE}") if text[:1].isdigit() else text
+        if text[:1].isdigit():
+            return text.replace(" ", "\N{NO-BREAK SPACE}")
+        return text
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +89,7 @@ class Bar:
     height: float
     kind: str
     """The run's verdict; ``never`` if the measured event did not occur, ``none`` if unknown."""
-    said: str
+    tooltip: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,101 +111,113 @@ class Section:
     panels: tuple[TrendPanel, ...]
     commits: tuple[tuple[str, int], ...]
     points: tuple[Point, ...]
+    columns: Sequence[Column]
 
 
 def point(path: Path, verdict: Verdict) -> Point:
     """Build a run's entry in the trend report by reading all key metrics from its verdict."""
-    return Point(path, verdict, {figure.key: figure.read(verdict) for figure in FIGURES})
+    return Point(path, verdict, {key: figure.read(verdict) for key, figure in FIGURES_BY_KEY.items()})
 
 
 def page(playbook: str, points: Sequence[Point]) -> str:
     """Render the HTML trend page for a playbook's runs, given oldest first. It belongs beside their directories."""
-    page = environment().get_template("trend.html.j2")
-    return page.render(
-        title=next((p.verdict.title for p in reversed(points) if p.verdict.title), playbook),
+    titles = [point.verdict.title for point in points if point.verdict.title]
+    return html(
+        "trend",
+        title=(titles or [playbook])[-1],
         playbook=playbook,
         runs=counted(len(points), "run"),
         headline=latest(points),
         sections=sections(points),
         style=style("report.css", "trend.css"),
-        script=Markup((TEMPLATES / "report.js").read_text()),
+        script=script(),
     )
 
 
 def latest(points: Sequence[Point]) -> str:
     """Describe whether the latest run regressed compared with earlier runs on the same runtime."""
     last = points[-1].verdict
-    before = [point.verdict for point in points[:-1] if point.verdict.runtime == last.runtime]
-    if not before:
-        return f"The latest run {_ended(last)}. There is no earlier run to compare with."
-    *like, usual = [verdict for verdict in before if verdict.verdict == "passed"][-regressions.LIKE_MAX :] or before
-    if not regressions.comparable(usual, last, like):
-        return f"The latest run {_ended(last)}. Too few runs had the same faults for a comparison."
-    worse = regressions.worse(regressions.compare(usual, last, like))
-    if worse:
-        which = "before it that passed" if usual.verdict == "passed" else "before it"
-        against = f"any of the {len(like) + 1} {which}" if like else f"the one {which}"
-        return f"The latest run {_ended(last)}. It was worse than {against}: {worse}."
-    return f"The latest run {_ended(last)}. It was no worse than {'those' if like else 'the one'} before it."
+    earlier = [point.verdict for point in points[:-1] if point.verdict.runtime == last.runtime]
+    ending = ENDINGS.get(last.verdict, f"was {last.verdict}")
+    return f"The latest run {ending}. {_comparison(last, earlier)}"
 
 
-def _ended(verdict: Verdict) -> str:
-    return {"passed": "passed", "failed": "failed", "invalid": "proved nothing"}.get(
-        verdict.verdict, f"was {verdict.verdict}"
-    )
+def _comparison(last: Verdict, earlier: Sequence[Verdict]) -> str:
+    if not earlier:
+        return "There is no earlier run to compare with."
+    passed = [verdict for verdict in earlier if verdict.verdict == "passed"]
+    *alike, usual = passed[-regressions.LIKE_MAX :] or earlier
+    if not regressions.comparable(usual, last, alike):
+        return "Too few runs had the same faults for a comparison."
+    worse = regressions.worse(regressions.compare(usual, last, alike))
+    if not worse:
+        return f"It was no worse than {'those' if alike else 'the one'} before it."
+    against = "the one before it"
+    if alike:
+        against = f"any of the {len(alike) + 1} before it"
+    if passed:
+        against += " that passed"
+    return f"It was worse than {against}: {worse}."
 
 
 def sections(points: Sequence[Point]) -> list[Section]:
     """Group the runs into one trend section per runtime, that of the latest run first."""
-    runtimes = dict.fromkeys(point.verdict.runtime for point in reversed(points))
-    return [_section(name, [point for point in points if point.verdict.runtime == name]) for name in runtimes]
+    by_runtime: dict[str, list[Point]] = {}
+    for point in reversed(points):
+        by_runtime.setdefault(point.verdict.runtime, []).insert(0, point)
+    return [_section(runtime, own) for runtime, own in by_runtime.items()]
 
 
 def _section(runtime: str, points: Sequence[Point]) -> Section:
     passed = sum(point.verdict.verdict == "passed" for point in points)
+    drawn, columns = DRAWN, COLUMNS
+    if any(point.verdict.incident for point in points):
+        drawn, columns = RESPONSE_FIGURES, COLUMNS_OF_DRILLS
+    by_commit = groupby(point.commit for point in points)
     return Section(
         runtime or "unknown runtime",
         f"{passed} of {counted(len(points), 'run')} passed",
-        tuple(_panel(figure, points) for figure in DRAWN),
-        tuple((commit, len(list(runs))) for commit, runs in groupby(point.commit for point in points)),
+        tuple(_panel(figure, points) for figure in drawn),
+        tuple((commit, len(list(runs))) for commit, runs in by_commit),
         tuple(reversed(points)),
+        columns,
     )
 
 
 def _panel(figure: Figure, points: Sequence[Point]) -> TrendPanel:
     costs = costs_of(figure, points)
-    top = ceiling(max((cost for cost in costs if cost is not None and cost != math.inf), default=0.0))
-    text = _missing if figure.good_share else seconds
-    bars = tuple(_bar(point, figure, cost, top) for point, cost in zip(points, costs, strict=True))
     known = sorted(cost for cost in costs if cost is not None)
+    top = nice_ceiling(max(filter(math.isfinite, known), default=0.0))
+    bars = tuple(_bar(point, figure, cost, top) for point, cost in zip(points, costs, strict=True))
     told = "not recorded"
     if known:
-        middle, last = known[(len(known) - 1) // 2], points[-1].values[figure.key].text
-        told = f"median {text(middle) if middle != math.inf else 'never'}, latest run: {figure.title} {last}"
-    return TrendPanel(TITLES.get(figure.key, figure.title.capitalize()), text(top), bars, told)
+        median = _cost_text(figure, known[(len(known) - 1) // 2])
+        told = f"median {median}, latest run: {figure.title} {points[-1].values[figure.key].text}"
+    return TrendPanel(TITLES.get(figure.key, figure.title.capitalize()), _cost_text(figure, top), bars, told)
 
 
 def costs_of(figure: Figure, points: Sequence[Point]) -> list[float | None]:
     """Each run's value of a metric, converted so that lower is better; None where unknown."""
-    numbers = [point.values[figure.key].number for point in points]
-    return [None if number is None else figure.cost(number) for number in numbers]
+    costs: list[float | None] = []
+    for point in points:
+        number = point.values[figure.key].number
+        costs.append(None if number is None else figure.cost(number))
+    return costs
 
 
-def _missing(share: float) -> str:
-    return f"{share * 100:.3g} %"
+def _cost_text(figure: Figure, cost: float) -> str:
+    if cost == math.inf:
+        return "never"
+    if figure.good_share:
+        return f"{cost * 100:.3g} %"
+    return seconds(cost)
 
 
 def _bar(point: Point, figure: Figure, cost: float | None, top: float) -> Bar:
-    said = f"{point.when}, {point.commit or 'unknown commit'}, {point.verdict.verdict}: "
-    said += f"{figure.title} {point.values[figure.key].text}"
-    if cost is None or cost == math.inf:
-        return Bar(100.0, "none" if cost is None else "never", said)
-    return Bar(round(100 * cost / top, 2), point.verdict.verdict, said)
-
-
-def ceiling(value: float) -> float:
-    """The next round number, for the upper edge of a drawing."""
-    if value <= 0:
-        return 1.0
-    unit = 10.0 ** math.floor(math.log10(value))
-    return next(unit * step for step in (1, 1.5, 2, 3, 4, 5, 6, 8, 10) if unit * step >= value * 0.999999)
+    run = f"{point.when}, {point.commit or 'unknown commit'}, {point.verdict.verdict}"
+    tooltip = f"{run}: {figure.title} {point.values[figure.key].text}"
+    if cost is None:
+        return Bar(100.0, "none", tooltip)
+    if cost == math.inf:
+        return Bar(100.0, "never", tooltip)
+    return Bar(round(100 * cost / top, 2), point.verdict.verdict, tooltip)

@@ -41,7 +41,7 @@ class Level(NamedTuple):
 
 
 class Aftermath(NamedTuple):
-    """Whether the load recovered, and an explanation."""
+    """Whether a run's load recovered or stayed degraded after the last fault had gone, with an explanation."""
 
     state: Literal["recovered", "stayed degraded", "not known"]
     told: str

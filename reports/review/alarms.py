@@ -1,4 +1,4 @@
-"""Which alarms were early, late, missed or false: against the expectations, and against the probes."""
+"""Finds a run's early, late, missed and false alarms, by the playbook's expectations and by the canaries' probes."""
 
 from __future__ import annotations
 

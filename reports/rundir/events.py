@@ -4,7 +4,8 @@ Every line has ``t`` (seconds since the run began, a float), ``boot`` (boot-cloc
 ``event``. The events readers rely on, and their further fields:
 
 ========== =====================================================================================================
-run        state: begin | end; at the end: ended: completed | aborted | interrupted | error, reason: str
+run        state: begin | end; at the begin of a hidden drill, hidden: true; at the end: ended: completed | aborted |
+           interrupted | error, reason: str
 phase      phase: resolve | preflight | deploy | warm-up | steady-before | method | steady-after | rollback |
            quiesce | verify | tear-down | leftovers | report, state: begin | end
 fault      name, fault_kind, targets: [node], state: injecting | injected | confirmed | not-confirmed | mismatch |
@@ -36,14 +37,19 @@ alarm      name, state: fired | cleared, az (or null: the region), threshold, sh
            nobody is paged for it; it is then logged again when they are
 muted      alarms: those that were paged, and whose endpoints are now silenced or in maintenance
 alerts     of the user's Prometheus. state: begin, with rules: [{name, labels, query, for_s, interval_s}] and
-           alertmanager: bool; gap, with seconds and why; end, with errors: {rule: why}, and series: {rule: {selector:
-           [[from, to], ...]}}: when what a silent rule reads existed
+           alertmanager: bool, pages: the selector of those that page; unreadable, once a gap has begun; gap, at its
+           end, with seconds and why; end, with errors: {rule: why}, and series: {rule: {selector: [[from, to], ...]}}:
+           when what a silent rule reads existed
 alert      name, labels, state: pending | firing | inactive, for_s, alertmanager: active | silenced | inhibited | ""
 notify     receiver, result: told | failing (it is tried again) | given-up | left (the canaries ended first), why,
            notices: [{id, alarm, state: fired | cleared}], empty where it was a heartbeat
 deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},
            longest_pause_s; once it goes back, cause and why
 section    title, lines: [str]: a section that the system adds to the report
+summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[Unix seconds, value], ...]}} or null:
+           the system's own opening of the report. With across, that figure stands in the place of the time
+incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well; expired
+restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
 note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come
 ========== =====================================================================================================
 

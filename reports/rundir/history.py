@@ -15,7 +15,7 @@ Payloads::
 * Times are nanoseconds on the controller's boot clock (:mod:`reports.rundir.clock`). ``intended_ns`` is when the open
   arrival schedule wanted the operation sent; latency counts from there.
 * ``op``: ``put``, ``cput`` (conditional put), ``update``, ``delete``, ``get`` (strong), ``eget`` (eventual), ``final``
-  (strong read of the closing sweep); ``twrite`` and ``tread``: a transaction, one operation with all its items, whose
+  (strong read among the final reads); ``twrite`` and ``tread``: a transaction, one operation with all its items, whose
   ``key`` is empty. Its ``value`` is JSON, a list of steps: ``["append", key, id]`` to a list; ``["r", key, ids|null]``,
   a list read, in a ``twrite`` as the condition that it is exactly so; ``["add", key, amount]`` to an account;
   ``["balance", key, first]``, an account read, with what it holds at first. A ``tread`` that succeeded completes with
@@ -66,7 +66,7 @@ CHANGES = WRITES | {"twrite", "add", "enqueue", "transfer", "txn", CHANGE}
 OUTCOMES = frozenset({"ok", "fail", "unknown"})
 
 SWEEP = "sweep"
-"""How the names of the closing sweep's writers begin."""
+"""How the names of the final reads' writers begin."""
 SWEEP_PAST_CACHES = f"{SWEEP}-past-caches"
 """The same for the second reading of a journey's writes, after callers and caches were restarted."""
 NO_ITEM = "-"
@@ -125,7 +125,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_final(self) -> bool:
-        """Whether the operation belongs to the closing sweep."""
+        """Whether the operation is one of the final reads."""
         return self.op == "final" or self.writer.startswith(SWEEP)
 
     @property
@@ -369,7 +369,7 @@ def read_history(path: str | os.PathLike[str]) -> tuple[list[Operation], list[Pr
 
 
 class Acknowledgements:
-    """Follows the files in a directory while clients write them, and counts the changes that have succeeded."""
+    """Counts the acknowledged writes in a directory of history files, while the clients are still appending to them."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory

@@ -12,7 +12,10 @@ import msgspec
 
 
 class IndexDump(msgspec.Struct, frozen=True, kw_only=True):
-    """One index. ``items`` are the items of its rows as JSON; ``error`` says why they are not all there."""
+    """The definition and contents of one secondary index, as dumped to ``indexes.json``.
+
+    ``items`` are the items of its rows as JSON; ``error`` says why they are not all there.
+    """
 
     name: str
     local: bool

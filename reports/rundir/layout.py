@@ -1,4 +1,4 @@
-"""Paths of a run directory, and how one is made and opened."""
+"""Creates and opens a run's directory of evidence, and names the paths of its files."""
 
 from __future__ import annotations
 
@@ -55,6 +55,7 @@ class RunDir:
         self.verdict = path / "verdict.json"
         self.report = path / "report.html"
         self.junit = path / "junit.xml"
+        self.postmortem = path / "postmortem.md"
 
     @classmethod
     def create(cls, out: str | os.PathLike[str], playbook: str, seed: int) -> RunDir:

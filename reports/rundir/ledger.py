@@ -1,4 +1,4 @@
-"""``corruption.jsonl``: the ledger of injected damage, and what found each piece of it."""
+"""``corruption.jsonl``: the corruption ledger, which lists the injected damage and what found each piece of it."""
 
 from __future__ import annotations
 

@@ -13,10 +13,19 @@ _LINE = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?(Z|[+-]\d\d:\d\d) (
 
 
 class LogLine(NamedTuple):
+    """One line of a node's log, with its time."""
+
     t: float
     """Seconds since the run began."""
     node: str
     text: str
+    event: str = ""
+    """The name of a structured event."""
+
+    @property
+    def kind(self) -> str:
+        """The same for lines that report the same thing."""
+        return self.event or shape_of(self.text)
 
 
 def read_log_lines(directory: Path, start_wall_s: float) -> list[LogLine]:

@@ -17,22 +17,22 @@ _decode = msgspec.json.Decoder(dict[str, Any]).decode
 
 
 def read_node_events(
-    directory: str | os.PathLike[str], names: Collection[str], start_boot_s: float
+    directory: str | os.PathLike[str], names: Collection[str] | None, start_boot_s: float
 ) -> list[dict[str, Any]]:
-    """Read the events with these names from the nodes' logs, sorted by ``t`` (seconds of the run). The last line of a
-    node that lost its power may be torn, and is left out."""
-    wanted = [f'"{name}"'.encode() for name in names]
+    """Read the events with these names, or all, from the nodes' logs, sorted by ``t`` (seconds of the run). The last
+    line of a node that lost its power may be torn, and is left out."""
+    wanted = [f'"{name}"'.encode() for name in names or ()]
     found = []
     where = Path(directory)
     for file in sorted(where.glob("*.jsonl")) if where.is_dir() else []:
         for line in file.read_bytes().splitlines():
-            if not any(name in line for name in wanted):
+            if names is not None and not any(name in line for name in wanted):
                 continue
             try:
                 event = _decode(line)
             except msgspec.DecodeError:
                 continue
             t = event.get("t", float(event.get("boot", 0.0)) - start_boot_s)
-            if event.get("event") in names:
+            if names is None or event.get("event") in names:
                 found.append({**event, "t": float(t)})
     return sorted(found, key=lambda event: event["t"])

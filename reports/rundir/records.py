@@ -23,7 +23,7 @@ DEFAULT_CHECKS = (
 
 
 class NodeInfo(msgspec.Struct, frozen=True, kw_only=True):
-    """One node of the topology as deployed."""
+    """One deployed node of the system under test, as the run's plan records it: its name, role, zone and address."""
 
     name: str
     role: str
@@ -35,7 +35,10 @@ class NodeInfo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PlannedFault(msgspec.Struct, frozen=True, kw_only=True):
-    """One fault as resolved: ``at_s`` counts from the begin of the method phase, ``for_s`` None = until rollback."""
+    """One fault in a run's plan, with its targets and times resolved.
+
+    ``at_s`` counts from the begin of the method phase, ``for_s`` None = until rollback.
+    """
 
     name: str
     kind: str
@@ -47,7 +50,10 @@ class PlannedFault(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LoadPlan(msgspec.Struct, frozen=True, kw_only=True):
-    """The load as asked for. ``floor`` is the least offered rate (operations/s) at which the run proves something."""
+    """The load that a run's plan asks for: its profile, rate, users and keys.
+
+    ``floor`` is the least offered rate (operations/s) at which the run proves something.
+    """
 
     profile: str = ""
     rate: float = 0.0
@@ -106,9 +112,16 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """Whether the system under test was external, given by a target file."""
         return "targets" in self.extra
 
+    @property
+    def on_copy(self) -> bool:
+        """Whether that system was a private copy of the user's."""
+        return bool(self.extra.get("private_copy"))
+
 
 class ScrubReplica(msgspec.Struct, frozen=True, kw_only=True):
-    """One replica's answer at the barrier: a digest of its items in key order, or why there is none (``error``).
+    """One replica's result in a scrub (a comparison of replicas): a digest of its items at an agreed log position.
+
+    The digest is of the items in key order; ``error`` says why there is none.
 
     Of one that differs: the range of keys (``start`` to ``end``, hex, an empty end is open) and the first item in it
     that differs (``key``, and how); ``healed_s`` is how long its healing took, where it was asked for and helped.
@@ -131,7 +144,9 @@ class ScrubReplica(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ScrubReference(msgspec.Struct, frozen=True, kw_only=True):
-    """The copy of a group built from its archived log at the same barrier, or why there is none (``problems``).
+    """The reference that a scrub compares a group's replicas with, rebuilt from the archived log to the same position.
+
+    ``problems`` says why there is none.
 
     ``bridged`` are positions (first, last) whose log was never archived; an image stands for them. ``damaged`` are
     archived objects that are not what they were.
@@ -158,7 +173,9 @@ class ScrubDisk(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ScrubGroup(msgspec.Struct, frozen=True, kw_only=True):
-    """One replication group at the barrier position ``slot``. ``expected`` is how many replicas it should have.
+    """The result of comparing the replicas of one partition in a scrub, all at the log position ``slot``.
+
+    ``expected`` is how many replicas the group should have.
 
     ``error`` tells why the group could not be scrubbed at all (no leader, no barrier). Learners may be listed; they
     must agree like the voters.

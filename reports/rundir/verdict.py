@@ -1,4 +1,6 @@
-"""``verdict.json``, version 1. Within a schema number fields are added, never renamed or removed.
+"""Defines the format of ``verdict.json``: whether a run passed and why, with its checks, faults and measurements.
+
+This is version 1. Within a schema number fields are added, never renamed or removed.
 
 Times are seconds since the run began; rates are per second; shares lie between 0 and 1; ``null`` means "not known".
 """
@@ -25,7 +27,7 @@ Finding = dict[str, Any]
 
 
 class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
-    """What the clients did; the closing sweep is not counted. ``skipped`` are arrivals not sent for want of a user."""
+    """Counts of the load's operations, without final reads. ``skipped`` are arrivals not sent for want of a user."""
 
     operations: int = 0
     acknowledged_writes: int = 0
@@ -47,8 +49,11 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class FaultRecord(msgspec.Struct, kw_only=True, frozen=True):
-    """One fault as it went: ``effect`` is what reading it back said; ``planned`` = never injected, ``skipped`` = left
-    out at its time, because it would have been beyond the budget or had no targets."""
+    """The verdict's record of one fault: its targets, when it was injected and healed, and whether it took effect.
+
+    ``effect`` is what reading it back said; ``planned`` = never injected, ``skipped`` = left out at its time, because
+    it would have been beyond the budget or had no targets.
+    """
 
     name: str
     kind: str
@@ -76,7 +81,9 @@ class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     """What one checker says. ``looked_at`` counts what it judged (operations, replicas, things); the list of findings
     is cut, ``found`` is their full number. Where a target file makes promises, ``consistency`` has ``models``, and
     ``durability`` has ``lost_s``: the most seconds of writes that one fault cost. ``journey`` has ``counts``: the
-    writes that were ``lost``, ``duplicated``, ``never-finished``, ``read-late``, and ``not-listed``."""
+    writes that were ``lost``, ``duplicated``, ``never-finished``, ``read-late``, and ``not-listed``; ``latency``
+    counts the arrivals ``unsent-at-saturation``. ``found_at`` has the times of all findings, to a tenth of a second,
+    each with their number: when a lost write was acknowledged, or a wrong answer given."""
 
     name: str
     result: Result
@@ -89,6 +96,7 @@ class CheckResult(msgspec.Struct, kw_only=True, frozen=True):
     lost_s: float | None = None
     excused: list[Excused] = []
     counts: dict[str, int] = {}
+    found_at: list[tuple[float, int]] = []
 
 
 class Availability(msgspec.Struct, kw_only=True, frozen=True):
@@ -103,9 +111,12 @@ class Availability(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Step(msgspec.Struct, kw_only=True, frozen=True):
-    """One step of a :class:`Chain`. ``again``: recovered ``after_s`` after the injection; ``kept``: never lost;
+    """Whether and when a partition reached one step of its recovery from a fault, such as accepting writes again.
+
+    The steps form a :class:`Chain`. ``again``: recovered ``after_s`` after the injection; ``kept``: never lost;
     ``never``: not recovered within the run; ``unknown``: no evidence. If writes stopped ``lost_s`` after the injection,
-    ``after_s`` counts from then."""
+    ``after_s`` counts from then.
+    """
 
     state: Literal["again", "kept", "never", "unknown"] = "unknown"
     after_s: float | None = None
@@ -186,7 +197,7 @@ class AlarmRecord(msgspec.Struct, kw_only=True, frozen=True):
     cleared_s: float | None = None
 
 
-Muted = Literal["", "silenced", "inhibited", "undelivered"]
+Muted = Literal["", "silenced", "inhibited", "undelivered", "not-paging"]
 AlertWord = Literal["alerted", "muted", "pending", "missed", "noise", "quiet", "unknown"]
 
 
@@ -194,7 +205,8 @@ class AlertRecord(msgspec.Struct, kw_only=True, frozen=True):
     """One of the user's Prometheus alerts, from when its condition began to hold until it no longer did.
 
     ``fired_s`` None: it was only pending, and would have fired at ``would_fire_s``. ``cleared_s`` None: it lasted to
-    the end. ``muted`` says why Alertmanager notified nobody; ``undelivered``: it never got the alert.
+    the end. ``muted`` says why Alertmanager notified nobody; ``undelivered``: it never got the alert;
+    ``not-paging``: the target file's ``pages`` does not select it.
     """
 
     name: str
@@ -220,7 +232,10 @@ class AlertRecord(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Harm(msgspec.Struct, kw_only=True, frozen=True):
-    """What the load met from a fault's injection until the next one's. Without harm, ``began_s`` is None."""
+    """The load's failed and slow requests from a fault's injection until the next one's.
+
+    Without harm, ``began_s`` is None.
+    """
 
     sent: int = 0
     failed: int = 0
@@ -247,17 +262,50 @@ class AlertGrade(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class AlertReview(msgspec.Struct, kw_only=True, frozen=True):
-    """The user's alerts in a run. ``before`` fired without a fault; ``unread`` says when they could not be read."""
+    """How the user's Prometheus alerts did in a run, with a grade for each fault.
+
+    ``before`` fired without a fault; ``unread`` says when they could not be read.
+    """
 
     rules: int
     has_alertmanager: bool
     faults: list[AlertGrade] = []
     before: list[AlertRecord] = []
     unread: list[str] = []
+    pages: str = ""
+    """The selector of the alerts that page; empty if the user has not said which do."""
+
+
+class Incident(msgspec.Struct, kw_only=True, frozen=True):
+    """A drill's incident. ``harm_s`` is when the first request was sent that it hurt; None if it hurt none.
+
+    The next four times count from then, and are None for what never happened. The counts are of the load from then
+    until the mitigation. ``zero_wall`` is the beginning of the run, in Unix seconds.
+    """
+
+    zero_wall: float
+    is_over: bool = False
+    """Whether it was mitigated or its time was up, and the run was not cut short before."""
+    watches_alerts: bool = False
+    """Whether a Prometheus was watched, or canaries ran."""
+    harm_s: float | None = None
+    alert_s: float | None = None
+    acknowledged_s: float | None = None
+    cause_s: float | None = None
+    mitigated_s: float | None = None
+    alert: str = ""
+    diagnosis: str = ""
+    """What the players wrote when they marked the cause found. It is not judged."""
+    hints: int = 0
+    sent: int = 0
+    failed: int = 0
+    slow: int = 0
+    unsent: int = 0
+    lost_writes: int | None = None
 
 
 class CanaryLatency(msgspec.Struct, kw_only=True, frozen=True):
-    """How long right answers took, in milliseconds: median and 99th percentile, by the keys of the availability."""
+    """The latency of the canaries' right answers by zone, endpoint and operation: median and 99th percentile, in ms."""
 
     by_az: dict[str, tuple[float, float]] = {}
     by_endpoint: dict[str, tuple[float, float]] = {}
@@ -288,7 +336,10 @@ class Expectation(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class Verdict(msgspec.Struct, kw_only=True, frozen=True):
-    """``verdict.json``; ``why`` begins with the headline."""
+    """The contents of ``verdict.json``: whether a run passed, with its checks, faults and measurements.
+
+    ``why`` begins with the headline.
+    """
 
     schema: int = SCHEMA
     verdict: Word
@@ -319,6 +370,8 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     """What the verdict was decided on; empty in verdicts that older releases stored."""
     alerts: AlertReview | None = None
     """None unless the target file names a Prometheus."""
+    incident: Incident | None = None
+    """None unless the run is a drill whose fault was injected."""
 
     @property
     def exit_code(self) -> int:

@@ -3,16 +3,19 @@ asks nobody else for anything, it can be read without colours and used without a
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import re
 import shutil
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
+from rich.console import Console
 
 from tests.helpers.programs import needs, slow_except
 
@@ -20,14 +23,16 @@ playwright = pytest.importorskip("playwright.sync_api", reason="needs the playwr
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 pytestmark = needs(CHROMIUM or "chromium")
 
-from canaries.catalog import Entry  # noqa: E402
 from canaries.dashboard import words  # noqa: E402
 from canaries.dashboard.source import ShownRun  # noqa: E402
+from canaries.history.catalog import Entry  # noqa: E402
 from canaries.status.page import StatusPage  # noqa: E402
+from chaos.commands.drills.pages import DrillPages  # noqa: E402
 from reports.conclude import conclude  # noqa: E402
 from reports.rundir import read_events  # noqa: E402
 from tests.helpers.blackstart import Blackstart  # noqa: E402
 from tests.helpers.monitored import Monitored  # noqa: E402
+from tests.helpers.platform import drills  # noqa: E402
 from tests.helpers.servers import dashboard as support  # noqa: E402
 
 ARGUMENTS = [
@@ -338,3 +343,24 @@ def test_an_open_status_page_says_when_it_is_out_of_date(browser: Any, tmp_path:
     playwright.expect(page.locator(".banner:visible")).to_contain_text("out of date")
     assert "operational" not in page.inner_text("main").lower()
     page.close()
+
+
+KEEPS_NOTHING = """for (const name of ["localStorage", "sessionStorage"]) {
+  Object.defineProperty(window, name, { get() { throw new Error("denied"); } });
+}"""
+
+
+def test_a_player_writes_into_the_timeline_even_if_the_browser_keeps_nothing(browser: Any, tmp_path: Path) -> None:
+    with ThreadPoolExecutor(1) as thread:  # the simulator would displace Playwright's event loop in this one
+        _, drill = thread.submit(drills.play, tmp_path, drills.outage(0, 30)).result()
+    drill.verdict.unlink()
+    pages, output = DrillPages(0, ""), io.StringIO()
+    pages.announce(Console(file=output, width=500), "", is_hidden=True)
+    pages.show(drill.path)
+    with pages.served(), browser.new_page() as page:
+        page.add_init_script(KEEPS_NOTHING)
+        page.goto(re.findall(r"http://\S+", output.getvalue())[0])
+        page.get_by_role("textbox", name="Your name").fill("on call")
+        page.get_by_role("textbox", name="Text").fill("<b>the log</b>")
+        page.get_by_role("button", name="Cause found").click()
+        playwright.expect(page.locator(".entries")).to_contain_text("<b>the log</b> on call", timeout=PATIENCE_MS)

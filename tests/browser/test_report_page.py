@@ -16,7 +16,8 @@ import pytest
 from chaos.cli import run as blackstart
 from reports.conclude import conclude
 from reports.render.charts import Axis, Bin, LabelledSpan, timeline
-from reports.render.page import style
+from reports.render.headline import fitting
+from reports.render.layout import style
 from tests.helpers.past_runs import Past, past_run
 from tests.helpers.programs import needs, slow_except
 from tests.helpers.report_runs import Shape, make_run
@@ -54,7 +55,9 @@ def failed_report(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return run.report
 
 
-def open_page(browser: Any, report: Path, width: int = 1200, scheme: str = "light") -> tuple[Any, list[str]]:
+def open_page(
+    browser: Any, report: Path, width: int = 1200, scheme: str = "light", *, unfolded: bool = False
+) -> tuple[Any, list[str]]:
     """A page with the report, and the list into which its errors and outside requests go."""
     page = browser.new_page(viewport={"width": width, "height": 900}, color_scheme=scheme)
     trouble: list[str] = []
@@ -62,6 +65,8 @@ def open_page(browser: Any, report: Path, width: int = 1200, scheme: str = "ligh
     page.on("pageerror", lambda error: trouble.append(str(error)))
     page.on("request", lambda request: None if request.url == report.as_uri() else trouble.append(request.url))
     page.goto(report.as_uri())
+    if unfolded:
+        page.evaluate("document.querySelectorAll('details').forEach(each => { each.open = true; })")
     return page, trouble
 
 
@@ -70,12 +75,44 @@ def test_opens_clean_and_fits(browser: Any, failed_report: Path, width: int, sch
     page, trouble = open_page(browser, failed_report, width, scheme)
     assert page.locator(".badge").inner_text() == "Failed"
     assert page.evaluate("document.documentElement.scrollWidth") <= width
-    failed = page.locator("details.check.failed[open] > summary").all_inner_texts()
-    wanted = ("durability", "linearizability", "replicas_agree")
-    assert all(any(name in summary for summary in failed) for name in wanted), failed
+    assert page.locator("details.section[open] > summary").all_inner_texts()[:3] == [
+        "2 acknowledged writes were lost",
+        "Reads or writes gave wrong answers",
+        "Replicas of the same data differ",
+    ]
+    assert page.locator("details.section.ok[open]").count() == 0
     light = page.evaluate("getComputedStyle(document.body).backgroundColor") == "rgb(251, 251, 250)"
     assert light == (scheme == "light")
     assert trouble == []
+    page.close()
+
+
+def test_the_first_screen_has_the_violation_and_its_timeline(browser: Any, failed_report: Path) -> None:
+    page, _ = open_page(browser, failed_report, 1400)
+    for part in (".headline", ".setting", ".story", ".lanes"):
+        box = page.locator(part).bounding_box()
+        assert box["y"] + box["height"] <= 900, part
+    page.close()
+
+
+def test_the_longest_headline_has_two_lines(browser: Any, failed_report: Path) -> None:
+    page, _ = open_page(browser, failed_report, 1400)
+    longest = fitting("12,345 acknowledged writes were lost when warehouse-database-1 was frozen and " * 3)
+    height = page.evaluate(
+        """text => { const headline = document.querySelector('.headline'); headline.textContent = text;
+        document.querySelector('.badge').innerHTML = 'Passed<small>with reservations</small>';
+        return headline.offsetHeight / parseFloat(getComputedStyle(headline).lineHeight); }""",
+        longest,
+    )
+    assert round(height) == 2
+    page.close()
+
+
+def test_a_link_of_the_contents_unfolds_its_section(browser: Any, failed_report: Path) -> None:
+    page, _ = open_page(browser, failed_report)
+    assert not page.locator("#faults").is_visible()
+    page.get_by_role("link", name="Faults").click()
+    page.locator("#faults").wait_for(state="visible", timeout=5000)
     page.close()
 
 
@@ -93,8 +130,7 @@ BROKEN = """() => {
 
 @pytest.mark.parametrize("width", slow_except([390, 700, 900, 1300], 390))
 def test_no_word_is_broken(browser: Any, failed_report: Path, width: int) -> None:
-    page, _ = open_page(browser, failed_report, width)
-    page.evaluate("document.querySelectorAll('details').forEach(each => { each.open = true; })")
+    page, _ = open_page(browser, failed_report, width, unfolded=True)
     assert page.evaluate(BROKEN) == []
     assert page.evaluate("document.documentElement.scrollWidth") <= width
     page.evaluate("document.querySelector('td').style.cssText = 'display: block; width: 1em'")
@@ -108,7 +144,7 @@ def test_a_faults_chain_runs_across_a_screen_and_down_a_phone(browser: Any, fail
         "[...document.querySelectorAll('.chain .step-name')].map(e => e.getBoundingClientRect()).map(b => [b.x, b.y])"
     )
     for width, across in ((1200, True), (390, False)):
-        page, _ = open_page(browser, failed_report, width)
+        page, _ = open_page(browser, failed_report, width, unfolded=True)
         places = page.evaluate(boxes)
         assert len(places) == 5
         along, aside = (0, 1) if across else (1, 0)
@@ -119,7 +155,7 @@ def test_a_faults_chain_runs_across_a_screen_and_down_a_phone(browser: Any, fail
 
 
 def test_mouse_and_theme(browser: Any, failed_report: Path) -> None:
-    page, trouble = open_page(browser, failed_report)
+    page, trouble = open_page(browser, failed_report, unfolded=True)
     assert not page.locator(".tip").is_visible()
     chart = page.locator("svg.timeline")
     chart.scroll_into_view_if_needed()
@@ -166,7 +202,7 @@ def test_on_paper_it_is_black_on_white_with_the_colours_that_mean_something(
 
 def test_no_paper_stays_half_empty(browser: Any, failed_report: Path) -> None:
     """What is kept whole, such as a card or a heading with what follows it, is less than half a sheet high."""
-    page, _ = open_page(browser, failed_report, width=PAPER[0])
+    page, _ = open_page(browser, failed_report, width=PAPER[0], unfolded=True)
     page.emulate_media(media="print")
     whole = page.evaluate("""half => [...document.querySelectorAll('body *:not(.chart):not(.chart *)')]
         .filter(e => getComputedStyle(e).breakInside === 'avoid' && e.getBoundingClientRect().height > half)
@@ -179,7 +215,7 @@ def test_a_phone_shows_that_the_drawing_goes_on(browser: Any, failed_report: Pat
     hint = "getComputedStyle(document.querySelector('.chart'), '::before').content"
     wider = "(() => { const c = document.querySelector('.chart'); return c.scrollWidth > c.clientWidth; })()"
     for width, scrolls in ((390, True), (700, True), (701, False), (1200, False)):
-        page, _ = open_page(browser, failed_report, width)
+        page, _ = open_page(browser, failed_report, width, unfolded=True)
         assert page.evaluate(wider) == scrolls
         assert ("scrolls sideways" in page.evaluate(hint)) == scrolls
         page.close()
@@ -218,7 +254,7 @@ def test_no_fault_runs_through_the_name_of_another(browser: Any) -> None:
 
 def test_labels_of_the_timeline_do_not_collide(browser: Any, failed_report: Path) -> None:
     """No two texts of the drawing overlap: at a glance is how this page is read."""
-    page, _ = open_page(browser, failed_report)
+    page, _ = open_page(browser, failed_report, unfolded=True)
     boxes = page.evaluate("""[...document.querySelectorAll('svg.timeline text')].map(t => {
         const b = t.getBBox(); return [t.textContent, b.x, b.y, b.width, b.height]; })""")
     for n, (text, x, y, width, height) in enumerate(boxes):

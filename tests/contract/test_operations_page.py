@@ -1,4 +1,4 @@
-"""docs/operations.md against botocore's service model and against what is served: no line missing, none stale."""
+"""The page of operations against botocore's service model and against what is served: no line missing, none stale."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import botocore.session
 from cluster.api import OPERATIONS
 from tests.helpers.places import DOCS
 
-PAGE = DOCS / "operations.md"
+PAGE = DOCS / "database/reference/operations.md"
 LINE = re.compile(r"\| (`\w+`(?:, `\w+`)*) \| ([a-z ]+) \| (.*) ?\|")
 STATES = ("done", "partial", "not offered")
 

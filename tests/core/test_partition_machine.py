@@ -196,7 +196,7 @@ def test_congestion_refuses_new_writes_but_neither_reads_nor_commits():
         return codes.pop()
 
     assert ask(participant.prepare, machine, PrepareItems("1", 10, (put(b"a", "1"),)), keys) == ""
-    fuzzer.rows.congested = True
+    fuzzer.rows.is_over_budget = True
     assert ask(machine.execute, put(b"b", "2")) == OVERLOADED
     assert ask(participant.prepare, machine, PrepareItems("2", 20, (put(b"b", "2"),)), (b"b",)) == OVERLOADED
     assert ask(machine.execute, Command("get", "t", b"b", consistent=True)) == ""

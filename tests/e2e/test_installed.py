@@ -80,7 +80,7 @@ def test_the_example_plug_ins_play_on_their_own_machine_and_in_the_simulator(fro
     shell.run("python -c 'import acme.checker, acme.client, acme.fault, acme.machine, acme.system, acme.workload'")
     shell.run("blackstart run day.yaml --targets targets.yaml")
     (report,) = folder.glob("runs/*/report.html")
-    assert "<h2>Database files" in report.read_text()
+    assert "<h2>Database files</h2>" in report.read_text()
 
     targets = (folder / "targets.yaml").read_text()
     with_workload = targets.replace("{client: acme.store}", "{client: acme.store, workload: acme.write-once}")
@@ -103,7 +103,7 @@ def unprivileged(wheel):
 
 
 def test_without_privileges_the_manuals_tests_find_the_double_charge(unprivileged):
-    page = (DOCS / "testing-your-application.md").read_text()
+    page = (DOCS / "applications/dynamodb.md").read_text()
     for name, code in re.findall(r"```python\n# (shop\.py|test_shop\.py)\n(.*?)```", page, re.DOTALL):
         (unprivileged.folder / name).write_text(code)
     output = unprivileged.run("pytest -q -p no:cacheprovider", exit_code=1)

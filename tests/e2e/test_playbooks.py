@@ -21,21 +21,14 @@ PLAYED_ON = {
     "docker": ("leader-partition", "bit-rot", "archive-outage", "fat-finger"),
     # Each shows something of the kernel or of real disks.
     "local": (
-        "bank-under-partition",
         "bit-rot-in-the-log",
         "disk-full",
         "drain-a-zone",
         "gray-leader",
-        "hot-partition",
-        "identity-and-keys-dark",
-        "indexed-az-power-off",
-        "log-replica-heal",
         "node-added",
         "one-way-cut",
-        "random-power-off",
         "region-power-off",
         "rolling-restart",
-        "two-zone-blackout",
     ),
     # Their checks and actions would otherwise never pass on the real clock.
     "embedded": ("bad-release", "lost-answers", "noisy-neighbour", "region-dark", "stream-through-failover"),
@@ -44,18 +37,45 @@ PLAYED_ON = {
 
 PLAYED_BY_OTHER_TESTS = {
     "az-power-off": "tests/e2e/test_installed.py",
-    "cold-router-fleet": "tests/sim/services/test_service_days.py",
+    "cold-router-fleet": "tests/sim/days/test_lesson_days.py",
+    "damaged-messages": "tests/sim/days/test_lesson_days.py",
     "heal-under-load": "tests/sim/days/test_heal_under_load.py",
+    "hot-partition": "tests/sim/splits/test_hot_partition_day.py",
+    "identity-and-keys-dark": "tests/sim/services/test_service_days.py",
+    "lost-disk": "tests/sim/days/test_lesson_days.py",
     "metadata-storm": "tests/sim/services/test_service_days.py",
     "prime-day": "tests/sim/capacity/test_capacity_days.py",
     "restore-under-fire": "tests/sim/backups/test_restore_days.py",
+    "skewed-traffic": "tests/sim/days/test_lesson_days.py",
 }
-NEED_A_KERNEL = ("broken-connections", "scarce-resources")
-"""They cannot be played in one process. ``blackstart fault selftest`` has their faults."""
+NEED_A_KERNEL = ("broken-connections", "scarce-resources", "rising-load")
+"""They cannot be played in one process. ``blackstart fault selftest`` has the faults of the first two, and the last
+needs a quiet machine."""
 ON_BOTH_REAL_RUNTIMES = ("az-power-off", "leader-partition", "region-power-off", *NEED_A_KERNEL)
+AGAIN_IN_NAMESPACES = (
+    "bank-under-partition",
+    "hot-partition",
+    "identity-and-keys-dark",
+    "indexed-az-power-off",
+    "log-replica-heal",
+    "random-power-off",
+    "two-zone-blackout",
+)
+"""They are about the database's logic, and other playbooks show their faults on real nodes."""
 
 REAL_PLANTS = {"ack-before-fsync": "local", "ack-before-quorum": "docker", "swallow-errors": "docker"}
 """The first loses what a file system has not written yet. The others must reach a node's and a canary's container."""
+SIMULATED_BY_OTHER_TESTS = {
+    "alarms": "tests/sim/plants/test_planted_watchers.py",
+    "canaries": "tests/sim/plants/test_planted_watchers.py",
+    "dependencies": "tests/sim/services/test_service_days.py",
+    "deployments": "tests/sim/releases/test_deployments.py",
+    "restores": "tests/sim/backups/test_restore_days.py",
+    "transactions": "tests/sim/plants/test_planted_transactions.py",
+}
+"""By check, where all seeded bugs that it catches are played in the simulator."""
+LESSONS = ("admission", "caches", "checksums", "log_replicas")
+"""tests/sim/days/test_lesson_days.py plays their seeded bugs. On the real clock they would take minutes."""
 
 
 def case(runtime, name, value, *marks):
@@ -80,6 +100,8 @@ def playbook_cases():
         others = [] if playbook in NEED_A_KERNEL else ["embedded"]
         if playbook in ON_BOTH_REAL_RUNTIMES:
             others += REAL_RUNTIMES
+        if playbook in AGAIN_IN_NAMESPACES:
+            others.append("local")
         yield from (case(runtime, playbook, playbook, pytest.mark.repeat) for runtime in others if runtime != first)
 
 
@@ -89,7 +111,12 @@ def plant_cases():
     for plant in catalogue():
         runtime = "simulated" if plant.caught_by in have_failed else "embedded"
         have_failed.add(plant.caught_by)
-        yield case(REAL_PLANTS.get(plant.name, runtime), plant.name, plant)
+        runtime = REAL_PLANTS.get(plant.name, runtime)
+        is_repeat = runtime == "simulated" and plant.caught_by in SIMULATED_BY_OTHER_TESTS
+        if plant.caught_by in LESSONS:
+            runtime, is_repeat = "simulated", True
+        marks = [pytest.mark.repeat] if is_repeat else []
+        yield case(runtime, plant.name, plant, *marks)
 
 
 def play(blackstart, playbook, *options):
@@ -107,9 +134,10 @@ def play(blackstart, playbook, *options):
 
 
 def test_the_tables_name_only_what_is_shipped():
-    named = {*PLAYED_BY_OTHER_TESTS, *ON_BOTH_REAL_RUNTIMES}.union(*PLAYED_ON.values())
+    named = {*PLAYED_BY_OTHER_TESTS, *ON_BOTH_REAL_RUNTIMES, *AGAIN_IN_NAMESPACES}.union(*PLAYED_ON.values())
     assert named <= set(SHIPPED)
     assert set(REAL_PLANTS) <= {plant.name for plant in catalogue()}
+    assert set(SIMULATED_BY_OTHER_TESTS) <= {plant.caught_by for plant in catalogue()}
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -28,7 +29,7 @@ FIRST, *_, LATEST = RELEASES
 
 
 def round_trips() -> Iterator[Any]:
-    """Every release once: the oldest and the latest node by node, the others by zone, which takes half the time.
+    """Every release once: the oldest and the latest node by node, the others by zone, which is quicker.
 
     The runtime decides only how code gets to a node. Containers get it in the upgrade by hand.
     """
@@ -169,3 +170,20 @@ def test_a_cluster_of_the_first_release_is_upgraded_by_hand(blackstart: Blacksta
         assert blackstart.call("cluster", "activate", *named)[1]["format"] == NEWEST
         assert blackstart.call(*deploy, FIRST)[0] == 2
         assert "reads formats up to 1" in blackstart.said()
+
+
+@pytest.mark.parametrize(
+    "release",
+    ["48a514d", *(pytest.param(name, marks=pytest.mark.repeat) for name in ("cac151b", "ea3fb3e", "1d0a1e8"))],
+)
+def test_a_failed_run_of_a_release_gets_the_report_of_today(tmp_path: Path, release: str) -> None:
+    code = checkout_of(release, tmp_path)
+    play = ["run", "region-power-off", "--runtime=simulated", "--plant=no-fsync", "--seed=1", f"--out={tmp_path}/runs"]
+    env = os.environ | {"PYTHONPATH": str(code), "XDG_STATE_HOME": str(tmp_path / "state")}
+    played = subprocess.run([sys.executable, "-m", "chaos.cli", *play], cwd=code, env=env, capture_output=True)
+    assert played.returncode == 1, played.stderr.decode()[-3000:]
+    (run,) = (tmp_path / "runs").glob("2*")
+    subprocess.run([sys.executable, "-m", "chaos.cli", "report", run], cwd=ROOT, check=True)
+    first_screen = (run / "report.html").read_text().partition("<nav")[0]
+    assert re.search(r"acknowledged writes were lost when", first_screen)
+    assert re.search(r"was acknowledged at [\d.]+ s", first_screen)

@@ -10,9 +10,9 @@ from typing import Any
 
 import msgspec
 
-from canaries import catalog
-from canaries.availability import Sample, Window
-from canaries.series import Series
+from canaries.alarms.availability import Sample, Window
+from canaries.history import catalog
+from canaries.history.series import Series
 from reports.rundir import EventLog, Plan, Probe, RunDir
 from reports.rundir.clock import boot_s
 

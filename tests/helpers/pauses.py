@@ -6,8 +6,8 @@ import msgspec
 
 from cluster.api import OPERATIONS, DataOperation
 from cluster.gameday.explore.database import ITEM_BYTES, TABLE, ExploringClient
-from loadgen.plan import PlannedOperation, key_name
-from loadgen.translate import API, body_of
+from loadgen.dynamodb.plan import PlannedOperation, key_name
+from loadgen.dynamodb.translate import API, body_of
 from tests.helpers.database import SimDatabase
 
 EVERY_S = 0.01

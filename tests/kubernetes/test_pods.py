@@ -118,7 +118,7 @@ def test_etcd_survives_the_partition_and_the_power_off_of_its_leader(namespace):
     assert [next(read_records(it.read_bytes(), it.name, [])).offset.error_ns > 0 for it in histories] == [True] * 3
 
 
-@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+@pytest.mark.parametrize("kind", [pytest.param("StatefulSet", marks=pytest.mark.repeat), "Deployment"])
 def test_the_loss_of_redis_is_found(namespace, monkeypatch, kind):
     monkeypatch.setenv("BLACKSTART_CLIENT_PASSWORD", "sesame")
     namespace.deploy(REDIS.replace("StatefulSet", kind), f"{kind}/redis")
@@ -129,7 +129,7 @@ def test_the_loss_of_redis_is_found(namespace, monkeypatch, kind):
     assert [it["effect"] for it in namespace.verdict["faults"]] == ["confirmed"]
 
 
-@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+@pytest.mark.parametrize("kind", ["StatefulSet", pytest.param("Deployment", marks=pytest.mark.repeat)])
 def test_a_disk_that_turned_read_only_can_be_written_afterwards(namespace, kind):
     if try_abort() != "EROFS":
         pytest.skip("this kernel's ext4 does not turn read-only")

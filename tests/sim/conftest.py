@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from cluster.node.control.catalog import Record
+from cluster.node.control.state import ControlState
 from cluster.sim import simulation
 
 
@@ -29,6 +31,26 @@ def closed_simulations(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[weakref
     yield made
     _close(made)
     gc.collect()
+
+
+@pytest.fixture(autouse=True)
+def no_record_is_carried_into_the_lock(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fail where the control plane hands ``revise`` or ``alter`` a function that holds a record from before the lock.
+    Python cannot forbid that. Such a change belongs in ``commit``, which refuses it if the record is out of date."""
+
+    def checked(method: Any) -> Any:
+        def check(state: ControlState, *arguments: Any) -> Any:
+            compute = arguments[-1]
+            if getattr(compute, "func", compute).__module__.startswith("cluster.node.control"):
+                cells = getattr(compute, "__closure__", None) or ()
+                held = [*getattr(compute, "args", ()), *(cell.cell_contents for cell in cells)]
+                assert not any(isinstance(value, Record) for value in held), f"{compute} holds a record"
+            return method(state, *arguments)
+
+        return check
+
+    monkeypatch.setattr(ControlState, "revise", checked(ControlState.revise))
+    monkeypatch.setattr(ControlState, "alter", checked(ControlState.alter))
 
 
 def _close(made: list[weakref.ref[simulation.Simulation]]) -> None:

@@ -110,7 +110,7 @@ def test_a_successor_raises_the_disks_that_are_left_and_new_ones(old: Upgraded) 
     first = old.acting()
     assert first is not None
     undo = old.sim.partition([first.host.name], ["storage-a1"])
-    old.sim.run(first.admin.state.commit(format=NEWEST))
+    old.sim.run(first.admin.state.revise(lambda catalog: {"format": NEWEST}))
     old.sim.crash(first.host.name)
     undo()
     assert old.disks()["storage-a1"] == OLDEST

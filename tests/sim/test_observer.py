@@ -9,7 +9,7 @@ import pytest
 from cluster.api import OPERATIONS
 from cluster.gameday.explore.database import TABLE
 from cluster.gameday.watch import POLL_S, WATCHED, Memory
-from loadgen.schema import table_body
+from loadgen.dynamodb.schema import table_body
 from tests.helpers.database import SimDatabase
 from tests.helpers.splitting import acting
 

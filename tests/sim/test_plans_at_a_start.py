@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import msgspec
-import pytest
 
-from cluster.node.control.bootstrap import EMPTY, INITIAL
+from cluster.node import calls
+from cluster.node.control.bootstrap import USED
 from cluster.node.control.catalog import SYSTEM_GROUP
-from cluster.node.rpc import RpcError
+from cluster.node.rpc import REQUEST
 from tests.helpers.database import SimDatabase
+
+
+def deliver(node, sender, method, params):
+    """At this very moment; the network would take longer than the node's recovery."""
+    node.rpc._on_message(sender, msgspec.msgpack.encode((REQUEST, node.rpc.new_id(), method, params)))
 
 
 def test_a_repeated_plan_does_not_make_a_replica_anew_that_is_still_to_be_read() -> None:
@@ -26,7 +31,8 @@ def test_a_repeated_plan_does_not_make_a_replica_anew_that_is_still_to_be_read()
     db.sim.run_until(lambda: db.nodes[name].role.host is not last.host and bool(db.nodes[name].role.host.replicas), 5)
     host = db.nodes[name].role.host
     assert spec.group not in host.replicas
-    db.sim.run(host.world.spawn(host._on_create("autoadmin-a", plan), "plan"))
+    deliver(db.nodes[name], "autoadmin-a", calls.CREATE_REPLICA, plan)
+    db.sim.run_for(1)
 
     assert host.replicas[spec.group].group.last_slot >= voted > 10
     assert db.sim.count("replica-created") == made
@@ -39,12 +45,10 @@ def test_a_control_plane_node_that_still_reads_its_disk_takes_no_part_in_a_secon
     db.power_off([name])
     db.power_on([name])
     db.sim.run_until(lambda: db.nodes[name].role.host is not before, 5)
-    host, bootstrap = db.nodes[name].role.host, db.nodes[name].role.admin._bootstrap
+    host = db.nodes[name].role.host
     assert not host.replicas
-    assert bootstrap._state() not in (EMPTY, INITIAL)
-    with pytest.raises(RpcError, match="still reading"):
-        bootstrap._create("autoadmin-a", None).send(None)
+    deliver(db.nodes[name], "autoadmin-a", calls.SYSTEM_CREATE, None)
 
-    db.sim.run_until(host.recovered.is_set, 5)
+    assert db.sim.call(name, calls.SYSTEM_STATE) == USED
     assert host.replicas[SYSTEM_GROUP].group.last_slot >= voted > 0
     assert db.sim.count("replica-created") == made

@@ -11,7 +11,7 @@ from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 from cluster.sim.deploy import deploy, zone_of
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
-from loadgen.schema import PARTITIONS_TAG
+from loadgen.dynamodb.schema import PARTITIONS_TAG
 
 TABLE: dict[str, Any] = {
     "TableName": "sessions",

@@ -29,13 +29,15 @@ def due_after_a_change_of(file):
 
 def test_a_change_of_the_manual_makes_due_only_the_steps_that_read_it():
     assert due_after_a_change_of("README.md") == set()
-    assert due_after_a_change_of("docs/glossary.md") == set()
-    assert due_after_a_change_of("docs/your-system.md") == {"systems", "search", "smoke"}
+    assert due_after_a_change_of("docs/reference/glossary.md") == set()
+    assert due_after_a_change_of("docs/game-days/your-system.md") == {"guides", "systems", "search", "smoke"}
     assert {"audit-shop", "alerts"} <= due_after_a_change_of("docs/examples/shop/compose.yaml")
 
 
 def test_a_change_of_the_product_makes_due_only_the_steps_that_use_its_part():
     assert due_after_a_change_of("canaries/dashboard/banner.py") == {
+        "drills",
+        "guides",
         "kubernetes",
         "models",
         "platforms",
@@ -128,7 +130,7 @@ def test_planning_a_game_day_on_our_database_calls_only_files_that_its_steps_use
 
 ENTRANCES = {
     "blackstart.pytest_plugin",
-    "canaries.services.client_store",
+    "canaries.client_store",
     "canaries.watch.argument",
     "canaries.watch.endpoint",
     "canaries.watch.resolving",
@@ -140,6 +142,7 @@ ENTRANCES = {
     "chaos.commands.operating.environment",
     "chaos.commands.plan",
     "chaos.commands.repeat",
+    "chaos.commands.report",
     "chaos.commands.run",
     "chaos.commands.schema",
     "chaos.commands.watching.dashboard",
@@ -149,7 +152,7 @@ ENTRANCES = {
     "cluster.gameday.commands.scenario",
     "cluster.gameday.commands.sweep",
     "cluster.gameday.plugin",
-    "loadgen.custom.plugin",
+    "loadgen.plugin",
 }
 """They call into a part only when the command line or a file asks for it, or else into ``uses.COMMON``."""
 

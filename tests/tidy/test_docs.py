@@ -99,7 +99,7 @@ def test_a_page_names_what_exists(page: Path) -> None:
 
 def test_the_pages_avoid_the_pitfalls_of_prometheus_and_alertmanager() -> None:
     assert set(re.findall(r"credentials_file: (.)", "".join(page.read_text() for page in PAGES))) == {"/"}
-    assert "each instance of a cluster" in (DOCS / "notifying.md").read_text()
+    assert "each instance of a cluster" in (DOCS / "monitoring/notifying.md").read_text()
 
 
 def test_the_index_links_to_every_page() -> None:
@@ -110,7 +110,9 @@ def test_the_index_links_to_every_page() -> None:
 
 @pytest.mark.long
 def test_the_generated_reference_is_up_to_date() -> None:
-    stored = {path.name: path.read_text() for path in generate_reference.DIRECTORY.glob("*.md")}
+    directory = generate_reference.DIRECTORY
+    texts = {path.relative_to(directory).as_posix(): path.read_text() for path in directory.rglob("*.md")}
+    stored = {name: text for name, text in texts.items() if text.startswith(generate_reference.NOTICE)}
     assert stored == generate_reference.pages(), "run 'make docs'"
 
 

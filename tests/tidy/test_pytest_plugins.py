@@ -11,8 +11,9 @@ import pytest
 from blackstart.claims import Claim
 from blackstart.excuses import Excuse
 from reports.rundir import Verdict
+from reports.wording import BUSY_HOST
 from tests.helpers.places import ROOT
-from tests.helpers.plugins.busy_host import BUSY_SENTENCE, is_spoiled_by_the_host, last_result
+from tests.helpers.plugins.busy_host import is_spoiled_by_the_host, last_result
 
 SLOW = Claim("recovery.writes", "untested", "writes paused", excused=(Excuse.BUSY_HOST.of("a pause"),))
 LOW_LOAD = Claim("load:offered", "untested", "the load stayed below its floor")
@@ -35,13 +36,13 @@ def stored(word, *claims, why=()):
         (stored("invalid", SLOW), True),
         (stored("invalid", EXPECTED, OF_AN_AUDIT, LEFT_OUT), True),
         (stored("invalid", EXPECTED, LEFT_OUT), False),
-        (stored("invalid", LOW_LOAD, why=[BUSY_SENTENCE]), True),
-        (stored("invalid", UNSTEADY, NOT_INJECTED, why=[BUSY_SENTENCE]), True),
-        (stored("invalid", NOT_INJECTED, why=[BUSY_SENTENCE]), False),
+        (stored("invalid", LOW_LOAD, why=[BUSY_HOST]), True),
+        (stored("invalid", UNSTEADY, NOT_INJECTED, why=[BUSY_HOST]), True),
+        (stored("invalid", NOT_INJECTED, why=[BUSY_HOST]), False),
         (stored("invalid", LOW_LOAD), False),
-        (stored("invalid", SLOW, CRASH, why=[BUSY_SENTENCE]), False),
-        (stored("invalid", why=[BUSY_SENTENCE]), False),
-        (stored("failed", SLOW, LOSS, why=[BUSY_SENTENCE]), False),
+        (stored("invalid", SLOW, CRASH, why=[BUSY_HOST]), False),
+        (stored("invalid", why=[BUSY_HOST]), False),
+        (stored("failed", SLOW, LOSS, why=[BUSY_HOST]), False),
         ("{}", False),
     ],
     ids=[
@@ -60,10 +61,6 @@ def stored(word, *claims, why=()):
 )
 def test_only_an_invalid_result_with_a_gap_that_the_host_has_caused_is_deferred(verdict, is_deferred):
     assert is_spoiled_by_the_host(json.loads(verdict)) == is_deferred
-
-
-def test_the_verdict_of_a_busy_host_has_the_sentence_that_is_looked_for():
-    assert BUSY_SENTENCE in (ROOT / "reports/judge.py").read_text()
 
 
 def test_the_newest_result_counts(tmp_path):

@@ -26,11 +26,11 @@ FOLDER_MODULES_MAX = 25
 ENTRY_POINTS = {
     "cluster.node.__main__",
     "chaos.machines.agent.hostops",
-    "loadgen.driver",
-    "canaries.driver",
+    "loadgen.dynamodb.driver",
+    "canaries.dynamodb.driver",
     "chaos.cli",
     "cluster.gameday.kubernetes.runtime",
-    "loadgen.custom.locust_recorder",
+    "loadgen.locust_recorder",
 }
 """Run as programs, so that nobody has to import them."""
 

@@ -10,7 +10,7 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from chaos.faults.registry import faults
 from chaos.machines.registry import connect, release
-from chaos.systems.external.resolve import find
+from chaos.systems.resolve import find
 from cluster.gameday.selftest import testable as revertible
 from tests.helpers.blackstart import wait_until
 from tests.helpers.platform import machines

@@ -11,12 +11,14 @@ Shape = dict[str, Any]
 
 EXACT: Shape = {"$comment": "a variable in it must have a value"}
 """Marks a string that a program uses as it is. Strict validators would refuse a keyword of our own."""
+JSON: Shape = {"$comment": "it is sent as JSON"}
+"""Marks a value of any form in which only JSON's own spellings are numbers and booleans."""
 _NOT_PROSE = {"pattern", "enum", *EXACT}
 _JSON = {str: "string", bool: "boolean", int: "integer", float: "number"}
 
 
 class Schema:
-    """A JSON Schema that can be walked beside a document."""
+    """Looks up in a JSON Schema which fields and values are allowed at each position of a document."""
 
     def __init__(self, root: Shape) -> None:
         self.root = root
@@ -87,6 +89,10 @@ def kinds(shapes: Iterable[Shape]) -> set[str]:
 def is_prose(shapes: Sequence[Shape]) -> bool:
     """Whether these subschemas allow only free text, for people or for a shell."""
     return bool(shapes) and all(shape.get("type") == "string" and _NOT_PROSE.isdisjoint(shape) for shape in shapes)
+
+
+def is_json(shapes: Sequence[Shape]) -> bool:
+    return any(JSON.items() <= shape.items() for shape in shapes)
 
 
 def spelled(text: str, shapes: Iterable[Shape]) -> str:

@@ -17,7 +17,7 @@ import yaml
 
 from blackstart._shared.documents.mistakes import diagnose
 from blackstart._shared.documents.problems import DocumentError, Path, dotted
-from blackstart._shared.documents.schema import Schema, Shape, fold, is_prose, kinds, spelled
+from blackstart._shared.documents.schema import Schema, Shape, fold, is_json, is_prose, kinds, spelled
 from blackstart._shared.documents.variables import MissingVariable, Variables
 
 VALUES_MAX = 50_000
@@ -27,6 +27,7 @@ _TAG = "tag:yaml.org,2002:"
 MERGE, NULL = _TAG + "merge", _TAG + "null"
 _PLAIN = frozenset(_TAG + kind for kind in ("str", "int", "float", "bool", "null", "timestamp", "value", "merge"))
 _PAIR = re.compile(r"(?<!\\)((?:\\\\)*)\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})")
+_DECIMAL = re.compile(r"-?(0|[1-9][0-9]*)?(\.[0-9]*)?([eE][-+]?[0-9]+)?")
 _IGNORED = re.compile(r"x-|\.|\$schema$")
 """Fields at the top that are for other tools, or hold what merge keys and aliases share."""
 
@@ -127,7 +128,9 @@ class _Reader:
         self.count(node, len(path))
         self.document.lines.setdefault(path, line(node))
         shapes = self.schema.alternatives(shapes)
-        items = [shape["items"] for shape in shapes if "items" in shape]
+        items = shapes if is_json(shapes) else [shape["items"] for shape in shapes if "items" in shape]
+        if is_json(shapes) and (name := _name_in_braces(node)):
+            return f"{{{name}}}"
         if kinds(shapes) == {"array"} and not isinstance(node, yaml.SequenceNode) and node.tag != NULL:
             return [self.read(node, (*path, 0), items)]  # one entry may stand without its list
         if isinstance(node, yaml.MappingNode):
@@ -165,7 +168,8 @@ class _Reader:
                     self.problem(key_node, f"'{written}' is given twice (first on line {first[key]})")
                 continue
             first[key] = self.document.lines[(*path, key)] = line(key_node)
-            found[key] = self.read(value_node, (*path, key), self.schema.below(shapes, key))
+            below = shapes if is_json(shapes) else self.schema.below(shapes, key)
+            found[key] = self.read(value_node, (*path, key), below)
         return found
 
     def merged(self, node: yaml.MappingNode, depth: int) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
@@ -205,6 +209,10 @@ class _Reader:
         kind = tag.removeprefix(_TAG)
         if kind == "null":
             return None
+        if is_json(shapes) and kind in ("int", "float") and not _DECIMAL.fullmatch(text):
+            return text  # a postal code, a time or a phone number
+        if is_json(shapes) and kind == "bool" and text.lower() not in ("true", "false"):
+            return self.lose(path, f'{text} is ambiguous: write "{text}" for that text, or else true or false')
         is_number = kind in ("int", "float") and ("string" not in wanted or wanted & {"integer", "number"})
         if is_number or (kind == "bool" and (not wanted or "boolean" in wanted)):
             try:
@@ -237,6 +245,14 @@ def line(node: Any) -> int:
 def _is_empty(node: yaml.Node) -> bool:
     """Whether a YAML document is empty, like the one after a trailing ``---`` separator."""
     return isinstance(node, yaml.ScalarNode) and node.value == "" and node.tag == NULL
+
+
+def _name_in_braces(node: yaml.Node) -> str:
+    """``{name}`` without quotation marks is a mapping to YAML, and was meant as a text."""
+    if not isinstance(node, yaml.MappingNode) or not node.flow_style or len(node.value) != 1:
+        return ""
+    ((key, value),) = node.value
+    return str(key.value) if isinstance(key, yaml.ScalarNode) and _is_empty(value) else ""
 
 
 def _one_character(match: re.Match[str]) -> str:

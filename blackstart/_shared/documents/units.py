@@ -1,4 +1,4 @@
-"""Durations and sizes as people and generators write them, and as JSON Schemas describe them."""
+"""Parses and formats durations and sizes, such as ``1m30s`` and ``512M``, and describes them in JSON Schema."""
 
 from __future__ import annotations
 

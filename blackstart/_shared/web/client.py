@@ -1,4 +1,4 @@
-"""One HTTP exchange, on a connection of its own and within one deadline.
+"""Sends one HTTP request and reads its response, on a connection of its own and within one deadline.
 
 ::
 
@@ -24,6 +24,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 import httpcore
 
+from blackstart._shared.web.authorities import trusting
 from blackstart._shared.web.compression import ENCODINGS, decompressed
 from blackstart._shared.web.network import Connect, Deadline, Wire, connect_tcp
 from blackstart._shared.web.timing import Lap, untimed
@@ -46,7 +47,7 @@ class HungUp(ExchangeFailed):
 
 
 class TooLong(ExchangeFailed):
-    """The body is longer than the reader's limit."""
+    """Raised if an HTTP response's body is longer than the reader's limit."""
 
 
 class Response:
@@ -115,13 +116,14 @@ def exchange(
     body: bytes | None = None,
     connect: Connect = connect_tcp,
     tls: ssl.SSLContext | None = None,
+    server_name: str | None = None,
     use_proxy: bool = False,
     lap: Lap = untimed,
 ) -> Iterator[Response]:
     """Send a request and give its response. ``timeout_s`` covers all from the name lookup to the body's last byte.
 
-    Without ``tls``, certificates are checked against the machine's authorities. ``use_proxy`` heeds ``HTTP_PROXY``,
-    ``HTTPS_PROXY`` and ``NO_PROXY``.
+    Without ``tls``, certificates are checked against the machine's authorities. ``server_name`` takes the place of the
+    URL's host in the handshake. ``use_proxy`` heeds ``HTTP_PROXY``, ``HTTPS_PROXY`` and ``NO_PROXY``.
     """
     try:
         target = _target(url)
@@ -129,11 +131,11 @@ def exchange(
     except ValueError:
         raise ExchangeFailed("the URL or a header is not valid") from None
     if tls is None and target.scheme == b"https":
-        tls = ssl.create_default_context()
+        tls = trusting()
     if body is None and method in _WITH_BODY:
         body = b""  # some servers insist on a Content-Length
     proxy = _proxy_for(url) if use_proxy else None
-    wire = Wire(connect, Deadline(timeout_s), lap)
+    wire = Wire(connect, Deadline(timeout_s), lap, server_name)
     with (
         _plain_errors(wire),
         httpcore.ConnectionPool(ssl_context=tls, proxy=proxy, network_backend=wire) as pool,
@@ -179,7 +181,7 @@ def _proxy_for(url: str) -> httpcore.Proxy | None:
     if parts.username:
         login = (unquote(parts.username).encode(), unquote(parts.password or "").encode())
     if place.scheme == b"https" and wanted.scheme == "http":
-        return httpcore.Proxy(place, auth=login, ssl_context=ssl.create_default_context())
+        return httpcore.Proxy(place, auth=login, ssl_context=trusting())
     # As in urllib, a tunnel is asked for without TLS, even if the setting begins with https.
     plain = httpcore.URL(scheme="http", host=place.host, port=place.origin.port, target="/")
     return httpcore.Proxy(plain, auth=login)

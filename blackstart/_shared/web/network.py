@@ -24,7 +24,7 @@ Connect = Callable[[str, int, float], socket.socket]
 
 
 class Deadline:
-    """The moment by which an exchange must be over."""
+    """The moment by which an HTTP request and its response must be over."""
 
     def __init__(self, timeout_s: float) -> None:
         self._end = time.monotonic() + timeout_s
@@ -85,9 +85,14 @@ def unix_socket(path: str) -> Connect:
 
 
 class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
-    """The one connection of an exchange. It ignores httpcore's timeouts, and raises the socket's own errors."""
+    """The socket of one HTTP exchange, as a network backend for httpcore.
 
-    def __init__(self, connect: Connect, deadline: Deadline, lap: Lap = untimed) -> None:
+    It ignores httpcore's timeouts, and raises the socket's own errors.
+    """
+
+    def __init__(
+        self, connect: Connect, deadline: Deadline, lap: Lap = untimed, server_name: str | None = None
+    ) -> None:
         self.deadline = deadline
         self.closed_by_peer = False
         self.heard = False
@@ -96,6 +101,7 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         """The server's, if it was verified."""
         self._lap = lap
         self._connect = connect
+        self._server_name = server_name
         self._socket: socket.socket
 
     def connect_tcp(self, host: str, port: int, *_: Any, **__: Any) -> Wire:
@@ -110,10 +116,11 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         self, ssl_context: ssl.SSLContext, server_hostname: str | None = None, timeout: float | None = None
     ) -> Wire:
         assert server_hostname is not None
+        name = self._server_name or server_hostname.strip("[]")
         self.heard = False  # that was a proxy
         try:
             self._socket.settimeout(self.deadline.left_s())
-            self._socket = ssl_context.wrap_socket(self._socket, server_hostname=server_hostname.strip("[]"))
+            self._socket = ssl_context.wrap_socket(self._socket, server_hostname=name)
             self.certificate = self._socket.getpeercert() or {}
         except BaseException:
             self.close()

@@ -24,7 +24,7 @@ class BadResponse(Exception):
 
 
 class Response(NamedTuple):
-    """One whole response. Header names are lower case; of duplicates the last wins."""
+    """One whole HTTP response. Header names are lower case; of duplicates the last wins."""
 
     status: int
     headers: dict[str, str]

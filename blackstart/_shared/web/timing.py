@@ -10,7 +10,10 @@ Lap = Callable[[str], None]
 
 
 class Stopwatch:
-    """Times each phase from the end of the one before. One that is repeated, as after a redirect, is added up."""
+    """Times the phases of an HTTP request, each from the end of the one before.
+
+    A phase that is repeated, as after a redirect, is added up.
+    """
 
     def __init__(self) -> None:
         self.phases_ms: dict[str, float] = {}

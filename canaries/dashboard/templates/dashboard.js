@@ -10,6 +10,11 @@
     for (const link of part.querySelectorAll("[data-endpoint]")) {
       link.setAttribute("href", `endpoints/${encodeURIComponent(link.dataset.endpoint)}${location.search}`);
     }
+    // A team in several places reads its own clocks.
+    for (const time of part.querySelectorAll("time[data-wall]")) {
+      time.textContent = new Date(1000 * time.dataset.wall).toLocaleTimeString("en-GB");
+    }
+    part.querySelectorAll("[data-zone]").forEach(zone => { zone.textContent = Intl.DateTimeFormat().resolvedOptions().timeZone; });
     const words = (byId("search")?.value ?? "").toLowerCase().split(" ");
     for (const tile of part.querySelectorAll(".tile")) {
       const text = `${tile.textContent} ${tile.dataset.search}`.toLowerCase();

@@ -1,19 +1,19 @@
-"""The negative control: what is judged after a fault is first judged without one."""
+"""An audit's negative control: whatever is judged after a fault is first judged without one."""
 
 from __future__ import annotations
 
 from blackstart.errors import Deviation, ExitCode
-from chaos.audit.analysis import journey_suspects
-from chaos.audit.explaining import REMEDIES_WITHOUT_FAULT
-from chaos.audit.gaps import Gap
-from chaos.audit.routes import Observation
-from chaos.audit.runner import Runner
-from chaos.audit.series import BASELINE
+from chaos.audit.judging.analysis import journey_suspects
+from chaos.audit.judging.explanations import REMEDIES_WITHOUT_FAULT
+from chaos.audit.judging.routes import Observation
+from chaos.audit.planning.gaps import Gap
+from chaos.audit.planning.series import BASELINE
+from chaos.audit.playing.runner import Runner
 from reports.audit.result import WITHOUT_FAULT, Finding
 
 
 class FlawWithoutFault(Deviation):
-    """The application loses or doubles writes by itself, so that no fault could be blamed for that."""
+    """Raised if the application loses or doubles writes by itself, so that no fault could be blamed for that."""
 
     exit_code = ExitCode.FAILED
 

@@ -1,12 +1,12 @@
-"""The gaps that the positive controls close, and those that they leave. Pure."""
+"""Updates an audit's gaps, the things that it cannot test, by which planted losses its journeys have noticed. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
 from blackstart.excuses import Excuse
-from chaos.audit.gaps import Gap, on_volume
 from chaos.audit.model import Layout, Place
+from chaos.audit.planning.gaps import Gap, on_volume
 from reports.audit.result import Control, volumes_in_words
 from reports.phrases import listed
 

@@ -13,13 +13,14 @@ from typing import NamedTuple
 
 from blackstart.errors import Deviation
 from chaos.audit.model import Place
-from chaos.audit.runner import Runner
+from chaos.audit.playing.runner import Runner
 from loadgen.journey.final_reads import Sightings
 from loadgen.journey.list_gaps import SAME_TIME_S
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
-from loadgen.journey.verification import NotRestarted, Verification, write_some
-from loadgen.journey.visitor import Ledger
+from loadgen.journey.updates import Shown, read_item
+from loadgen.journey.verification import RETRY_S, NotRestarted, Verification, sightings_in, write_some
+from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Written
 from reports.audit.result import Control, volumes_in_words
 from reports.rundir.clock import boot_s
@@ -31,7 +32,7 @@ PATIENCE_S = 10.0
 
 
 class Writes(NamedTuple):
-    """Those of one journey."""
+    """One journey's writes in the positive control: those that are kept, and those whose loss is planted."""
 
     kept: Sequence[Written]
     """They are in the saved state."""
@@ -82,11 +83,30 @@ class _Planting:
         self._runner.sandbox.sleep(SAME_TIME_S)
         everything = []
         for source, trial in self._trials.items():
-            # The load, too, goes on after a fault.
-            everything += [*kept[source], *doomed[source], *_write_with(trial, LATER)]
-        sightings = self._read(everything)
-        for source in self._trials:
-            self._judge(source, writes[source], sightings)
+            if trial.terms.updates:
+                self._judge_update(trial, doomed[source][-1])
+            else:  # the load, too, goes on after a fault
+                everything += [*kept[source], *doomed[source], *_write_with(trial, LATER)]
+        sightings = self._read(everything) if everything else {}
+        for source, trial in self._trials.items():
+            if not trial.terms.updates:
+                self._judge(source, writes[source], sightings)
+
+    def _judge_update(self, trial: Trial, latest: Written) -> None:
+        """The load replaces the value after its first read, so no restart of the caches would come in time."""
+        control, source = self._control, trial.terms.source
+        shown = Shown.NOTHING
+        give_up_s = boot_s() + PATIENCE_S
+        while shown is Shown.NOTHING and boot_s() < give_up_s:
+            self._runner.sandbox.sleep(RETRY_S)
+            with suppress(Failed):
+                shown = read_item(trial.visitor, latest, ())
+        if shown is Shown.NOTHING:
+            control.trouble = f"{source} could not read its earlier value either, as when its login fails"
+        elif shown is Shown.OLDER:
+            control.noticed_by.append(source)
+            control.planted += 1
+            control.missing += 1
 
     def _write(self, count: int) -> dict[str, list[Written]]:
         """Write with each journey, and wait until the work in the background must be done."""
@@ -103,20 +123,17 @@ class _Planting:
 
     def _read(self, writes: Sequence[Written]) -> Sightings:
         verification = Verification(
-            lambda source, ledger: self._trials[source].new_visitor(ledger),
+            lambda source, value_log: self._trials[source].new_visitor(value_log),
             SETTLE_S,
             PATIENCE_S,
             self._runner.sandbox.say,
         )
-        ledger = Ledger(None)
-        if self._runner.layout.callers_and_caches:
-            results = verification.read_past_caches(writes, ledger, ledger, self._runner.restarts.restart_callers)
-        else:
-            results = verification.read(writes, ledger)
-        sightings: Sightings = {}
-        for reads in results:
-            sightings |= reads.sightings
-        return sightings
+        value_log = ValueLog(None)
+        if not self._runner.layout.callers_and_caches:
+            return verification.sightings_of(writes, value_log)
+        return sightings_in(
+            verification.read_past_caches(writes, value_log, value_log, self._runner.restarts.restart_callers)
+        )
 
     def _judge(self, source: str, writes: Writes, sightings: Sightings) -> None:
         control = self._control

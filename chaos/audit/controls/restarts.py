@@ -11,17 +11,19 @@ import docker.errors
 
 from chaos.audit.copy.sandbox import Sandbox, address_of, each_container
 from chaos.audit.data.store_discovery import connect, message_of
+from chaos.audit.discovery.startup import POLL_S
 from chaos.audit.load.requesting import await_load
 from chaos.audit.model import Layout, Place
-from chaos.audit.startup import POLL_S
 from chaos.machines.agent.host import HostError
-from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import Inspected
 from loadgen.journey.verification import NotRestarted
 
 
 class Restarts:
-    """A service has ``patience_s`` to come back. The methods that restart one raise :class:`NotRestarted`."""
+    """Restarts services of a private copy, empties its caches, and saves and restores its volumes.
+
+    A service has ``patience_s`` to come back. The methods that restart one raise :class:`NotRestarted`.
+    """
 
     def __init__(self, sandbox: Sandbox, layout: Layout, patience_s: float) -> None:
         self._sandbox = sandbox
@@ -34,6 +36,11 @@ class Restarts:
         for name in chain.from_iterable(waves):
             self._empty(name)
         self.restart(waves)
+
+    def empty_caches(self) -> None:
+        for name, service in self._layout.services.items():
+            if service.store is not None and service.store.cache:
+                self._empty(name)
 
     def restart_recovered_callers(self) -> None:
         """The same after a fault. A service that has not come back would hardly do so now."""
@@ -82,7 +89,7 @@ class Restarts:
         containers = [self._containers(wave) for wave in waves]
         try:
             for wave in reversed(containers):
-                engine.at_once(api.stop, [container["Id"] for _, container in wave])
+                self._sandbox.stop_containers(wave)
             yield
             for services, wave in zip(waves, containers, strict=True):
                 for _, container in wave:

@@ -1,4 +1,4 @@
-"""Which volumes lose data in the controls, and which services are restarted to get past caches. Pure."""
+"""Chooses the volumes in which an audit plants a loss, and the services that it restarts to get past caches. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Named volumes that stand for a directory of the host. Some projects keep their settings in one."""
+"""Turns small named volumes that stand for a host's directory into bind mounts, so that a private copy gets the files.
+
+Some projects keep their settings in such a volume.
+"""
 
 from __future__ import annotations
 

@@ -7,10 +7,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, HOOK_KEPT, KEPT, used
-from chaos.audit.copy.project import Project, Service
+from chaos.audit.copy.project import Project, Service, dependencies
 from chaos.audit.copy.storage import Mount, Storage
 
 IMAGE_LABEL = "blackstart.audit"
+BACKUP = "/backup"
 NO_DNS = {"dns": ["127.0.0.1"], "dns_search": ["."], "dns_opt": ["timeout:1", "attempts:1"]}
 """Docker's resolver may forward from the host's own network, where no rule of ours applies. Without a server to forward
 to, older versions do not answer at all, not even for a service that is down."""
@@ -31,19 +32,28 @@ def tagged(image: str) -> str:
 
 @dataclass(frozen=True)
 class Copy:
-    """A project under a new name. ``allowed`` are the places outside that it may reach."""
+    """Generates the Compose files of a private copy, which is a project under a new name.
+
+    ``allowed`` are the places outside that the copy may reach.
+    """
 
     project: Project
     id: str
     allowed: Collection[str] = ()
     for_compose_1: bool = False
+    release: str = ""
+    """Keeps the images of another release of the project apart."""
+    known_networks: Sequence[str] = ()
+    """Those of another release, which keep their numbers."""
+    backup: str = ""
+    """If there is one, the directory that every container has at :data:`BACKUP`."""
 
     def image_of(self, name: str) -> str:
         """The service's image. One that the project builds gets a new tag, also where another service uses it."""
         builder = self._builder_of(name)
         if builder is None:
             return str(self.project.services[name].get("image", ""))
-        return f"{self.id}-{list(self.project.services).index(builder)}"
+        return f"{self.id}-{self.release}{list(self.project.services).index(builder)}"
 
     def _builder_of(self, name: str) -> str | None:
         """The service that builds this one's image, if any does."""
@@ -97,18 +107,27 @@ class Copy:
         service["volumes_from"] = [f"container:{container}"]
         return {**running, "services": {**running["services"], PRE_START: service}}
 
+    def dependencies_of(self, name: str) -> dict[str, dict[str, str]]:
+        """A service's ``depends_on``, without the services that were skipped."""
+        needed = dependencies(self.project.services[name])
+        return {other: {"condition": needed[other]} for other in needed if other in self.project.services}
+
     def volumes_of(self, mounts: Sequence[Mount]) -> list[Mount]:
         """The ``volumes`` of a service with these mounts."""
         mark = {"type": "bind", "source": boot_mark(self.id), "target": "/dev/.blackstart", "read_only": True}
+        if self.backup:
+            others = [mount for mount in mounts if mount["target"] != BACKUP]
+            mounts = [*others, {"type": "bind", "source": self.backup, "target": BACKUP}]
         return [self._strict(mount) for mount in (*mounts, mark)]
 
+    def network_names(self) -> list[str]:
+        used_names = {name for service in self.project.services.values() for name in service["networks"]}
+        return list(dict.fromkeys([*self.known_networks, *sorted(used_names)]))
+
     def _networks(self) -> dict[str, Any]:
-        used_names: set[str] = set()
-        for service in self.project.services.values():
-            used_names.update(service["networks"])
         written = self.project.document.get("networks") or {}
         networks = {}
-        for number, name in enumerate(sorted(used_names)):
+        for number, name in enumerate(self.network_names()):
             was_internal = bool((written.get(name) or {}).get("internal"))
             networks[name] = {
                 # The firewall knows the copy's bridges by this name.

@@ -1,6 +1,7 @@
 """The nftables rules around a private copy, and those that count its traffic. Pure.
 
-They match the copy's bridges by name, so they are in place before any of its networks exists.
+They match the copy's bridges by name, so they are in place before any of its networks exists. ``family`` is that
+of :mod:`chaos.machines.link_family`. Only the counting depends on it.
 """
 
 from __future__ import annotations
@@ -48,11 +49,11 @@ def _verdict(destination: str, allowed: Collection[str]) -> str:
     return "accept" if destination in allowed else "goto refuse"
 
 
-def count_requests(copy_id: str, subnets: Collection[str], ports: Collection[int]) -> str:
+def count_requests(copy_id: str, subnets: Collection[str], ports: Collection[int], family: str) -> str:
     """Count the packets that carry data to a listening port, by sender and receiver."""
     table = f"{copy_id}_audit"
     match = f"ip saddr {{ {', '.join(subnets)} }} tcp dport {{ {', '.join(map(str, ports or [0]))} }}"
-    return f"""{replace_table(table)}table bridge {table} {{
+    return f"""{replace_table(table, family)}table {family} {table} {{
     set requests {{ typeof ip saddr . ip daddr; flags dynamic; size 65535; }}
     chain forward {{
         type filter hook forward priority -160; policy accept;
@@ -62,8 +63,8 @@ def count_requests(copy_id: str, subnets: Collection[str], ports: Collection[int
 """
 
 
-def list_requests(copy_id: str) -> list[str]:
-    return ["nft", "list", "set", "bridge", f"{copy_id}_audit", "requests"]
+def list_requests(copy_id: str, family: str) -> list[str]:
+    return ["nft", "list", "set", family, f"{copy_id}_audit", "requests"]
 
 
 def parse_requests(listing: str) -> Counter[tuple[str, str]]:
@@ -71,5 +72,5 @@ def parse_requests(listing: str) -> Counter[tuple[str, str]]:
     return Counter({(sender, receiver): int(packets) for sender, receiver, packets in found})
 
 
-def remove(copy_id: str) -> str:
-    return "".join(replace_table(f"{copy_id}_audit", family) for family in ("inet", "bridge"))
+def remove(copy_id: str, family: str) -> str:
+    return replace_table(f"{copy_id}_audit", "inet") + replace_table(f"{copy_id}_audit", family)

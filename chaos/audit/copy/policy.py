@@ -49,7 +49,7 @@ FILE_SECTIONS = ("secrets", "configs")
 
 
 class Unsafe(NamedTuple):
-    """A setting that a copy must not have."""
+    """A setting of a Compose file that a private copy must not have, because it could reach outside the container."""
 
     text: str
     key: str = ""

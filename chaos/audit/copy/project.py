@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
@@ -17,6 +18,7 @@ import yaml
 from blackstart._shared.credentials import credentials_in, redacted
 from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
+from chaos.machines.docker import engine
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 50
@@ -55,7 +57,10 @@ class Port(NamedTuple):
 
 @dataclass(frozen=True)
 class Project:
-    """In ``document``, a dollar sign stays doubled, and volumes and networks have their long form."""
+    """A resolved Compose project: its name, its directory and its Compose document.
+
+    In ``document``, a dollar sign stays doubled, and volumes and networks have their long form.
+    """
 
     name: str
     directory: Path
@@ -129,6 +134,8 @@ def literal(text: str) -> str:
 
 @cache
 def compose_command() -> tuple[str, ...]:
+    if engine.is_beside_it():
+        return sys.executable, "-m", "chaos.audit.vm.compose"
     for command in (("docker", "compose"), ("docker-compose",)):
         if shutil.which(command[0]) and not subprocess.run([*command, "version"], capture_output=True).returncode:
             return command

@@ -12,32 +12,35 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from dataclasses import replace
+from functools import partial
 from operator import itemgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import docker.errors
 
 from blackstart._shared.documents.units import format_size
-from blackstart.errors import Deviation, InputError, Interrupted
-from chaos.audit import sockets
+from blackstart.errors import Deviation, InputError, Interrupted, PlatformError
 from chaos.audit.copy import firewall, paging, policy, removal
 from chaos.audit.copy.document import PRE_START, Copy, boot_mark
-from chaos.audit.copy.project import Project, compose_command, is_compose_1, literal
-from chaos.audit.copy.removal import for_agent
-from chaos.audit.copy.storage import Storage
+from chaos.audit.copy.project import Project, compose_command, is_compose_1
+from chaos.audit.copy.release import Release, bind_sources
+from chaos.audit.copy.stopping import stop_or_kill
 from chaos.audit.data.stores import client_of, kind_by_image
+from chaos.audit.discovery import sockets
 from chaos.engine.stop import StopRequest
 from chaos.machines import state_dir
-from chaos.machines.agent.host import Host
+from chaos.machines.agent.host import Host, HostError, for_agent
 from chaos.machines.docker import engine
 from chaos.machines.docker.commands import begin_command
 from chaos.machines.docker.containers import LOG_LINES, mounts_of, networks_of
 from chaos.machines.docker.health import OnDemandCheck
 from chaos.machines.docker.machine import helper_for
+from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
 from chaos.machines.errors import RuntimeFailed, tail
-from chaos.systems.external.discovery import ONE_OFF
+from chaos.machines.link_family import PASS_THEM, UNSEEN, link_family, sees_links
 from reports.phrases import listed
 
 DISK_BYTES = 4 << 30
@@ -48,6 +51,8 @@ SAVED = ".saved.img"
 """The suffix of a disk's earlier state, which is removed with the other images."""
 START_S = 300.0
 PROGRESS_S = 20.0
+NOBODY = "192.0.2.0/24"
+"""A network that is reserved for documentation."""
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 SKIP_IT = "If the application runs without it, leave it out: --skip"
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
@@ -55,6 +60,13 @@ ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the ou
 
 class PreStartFailed(Deviation):
     """A ``pre_start`` hook has failed. The hint has the end of its output."""
+
+
+class Disk(NamedTuple):
+    """The disk of one volume of a private copy: an image file and its block device."""
+
+    image: str
+    device: str
 
 
 def refuse_unsafe(project: Project) -> None:
@@ -70,14 +82,19 @@ def refuse_unsafe(project: Project) -> None:
 
 @contextmanager
 def private_copy(
-    project: Project, allowed: Collection[str], say: Callable[[str], None], stop: StopRequest
+    project: Project,
+    allowed: Collection[str],
+    say: Callable[[str], None],
+    stop: StopRequest,
+    *,
+    has_backup: bool = False,
 ) -> Iterator[Sandbox]:
     """A copy with its images and its firewall, ready to be started. It is removed after the block.
 
     ``stop`` ends whatever waits for the copy, from any thread.
     """
     refuse_unsafe(project)
-    if why := engine.missing():
+    if why := engine.missing_for_containers():
         raise InputError(f"a private copy cannot run here: {why}")
     copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed, for_compose_1=is_compose_1())
     say(f"making the private copy {copy.id} of {project.name}")
@@ -86,6 +103,8 @@ def private_copy(
         engine.connect() as api,
         closing(helper_for(api, copy.id, directory)) as host,
     ):
+        if has_backup:
+            copy = replace(copy, backup=str(directory / removal.BACKUP))
         try:
             yield Sandbox(copy, directory, api, host, say, stop)
         finally:
@@ -105,20 +124,57 @@ class Sandbox:
         self.say = say
         self.stop = stop
         self._copy = copy
-        self._devices: dict[str, str] = {}
-        self._disk_images: dict[str, str] = {}
+        self.options: Sequence[str] = ()
+        """Those with which ``blackstart run`` makes such a copy."""
+        self.is_for_players = False
+        """Whether people will work on it with Compose. Set it before the copy is started."""
+        self._disks: dict[str, Disk] = {}
+        self._copied: set[str] = set()
         self._commands: Mapping[str, Sequence[str]] = {}
         self._disk_numbers = itertools.count()
         self._checks: dict[str, OnDemandCheck] = {}
-        self._directory = directory
+        self.directory = directory
         self._check_mounts()
-        images = {name: image["Config"] for name, image in self._images().items()}
-        self.servers = self._monitoring_servers(images)
+        self._family = link_family(host)
+        self._raise_firewall()
+        images = self._images()
+        self.servers = self._monitoring_servers({name: image["Config"] for name, image in images.items()})
         """The services that are a Prometheus or an Alertmanager, each with which."""
-        declared = {name: list(image.get("Volumes") or ()) for name, image in images.items()}
-        self.storage = Storage(self.project, declared, directory / "files")
+        self.newer = Release.of(copy, images, directory / "files")
+        """That of the working tree."""
+        self.older: Release | None = None
+        self.storage = self.newer.storage
+        self.stops: dict[str, bool] = {}
+        """By service that was told to stop, whether it ever had to be killed."""
         Path(boot_mark(self.id)).touch(exist_ok=False)
-        host.call("nft", text=firewall.isolate(self.id, copy.allowed))
+
+    def add_older(self, project: Project) -> None:
+        """Provide the images of an earlier release, under the same rules as the working tree's."""
+        refuse_unsafe(project)
+        project.secrets.update(self.project.secrets)
+        self.project.secrets.update(project.secrets)
+        copy = replace(self._copy, project=project, release="older-", known_networks=self._copy.network_names())
+        self.project, self._copy = project, copy
+        try:
+            self._check_mounts()
+            self.older = Release.of(copy, self._images(), self.directory / "files", self.newer.storage)
+        finally:
+            self.use(self.newer)
+
+    def use(self, release: Release) -> None:
+        """From now on, containers are made of this release. Those that exist stay, and so does their data."""
+        self.project, self._copy, self.storage = release.project, release.copy, release.storage
+
+    def _raise_firewall(self) -> None:
+        """Before any pull or build, which would be in vain on a kernel that lacks a part of it."""
+        if not sees_links(self.host, self._family):
+            raise PlatformError(f"a private copy cannot run here: {UNSEEN}", hint=PASS_THEM)
+        try:
+            self.host.call("nft", text=firewall.isolate(self.id, self._copy.allowed))
+            self.host.call("nft", text=firewall.count_requests(self.id, [NOBODY], (), self._family))
+        except HostError as error:
+            hint = "It needs nftables with the inet family, connection tracking, reject and counters."
+            raise PlatformError(f"the private copy's firewall cannot be set up: {error.reason}", hint=hint) from None
 
     def _monitoring_servers(self, images: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
         servers = {}
@@ -135,7 +191,7 @@ class Sandbox:
         """Refuse bind mounts that lead to the host, or that are too large to copy."""
         copied_bytes: dict[str, int] = {}
         for name in self.project.services:
-            for source, writable in self._bind_sources(name):
+            for source, writable in bind_sources(self.project, name):
                 tree = self.host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX)
                 if writable:
                     copied_bytes[source] = tree["bytes"]
@@ -149,23 +205,6 @@ class Sandbox:
                 else:
                     continue
                 raise InputError(f"{name} cannot mount {source}: {why}", hint=f"Use --skip {name}. {CHANGE_IT}")
-
-    def _bind_sources(self, name: str) -> list[tuple[str, bool]]:
-        """The host's paths that a service mounts, each with whether it is writable."""
-        service = self.project.services[name]
-        sources = []
-        for mount in service["volumes"]:
-            if mount["type"] == "bind":
-                sources.append((mount["source"], not mount.get("read_only")))
-        for section in policy.FILE_SECTIONS:
-            for _, definition in policy.used(self.project, service, section):
-                if "file" not in definition:
-                    continue
-                file = os.path.realpath(literal(definition["file"]))
-                if not os.path.exists(file):  # Docker would create a directory there
-                    raise InputError(f"{name}: there is no file {file}")
-                sources.append((file, False))
-        return sources
 
     def _images(self) -> dict[str, Inspected]:
         """Build the project's images under new tags, and pull those that are missing."""
@@ -193,7 +232,7 @@ class Sandbox:
 
     def _compose(self, document: Mapping[str, Any], *words: str, timeout_s: float = math.inf) -> str:
         """Run Compose on the copy. Returns the end of its output if it fails."""
-        file, log = self._directory / "compose.yaml", self._directory / "compose.log"
+        file, log = self.directory / "compose.yaml", self.directory / "compose.log"
         # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
         state_dir.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
@@ -229,45 +268,101 @@ class Sandbox:
         if self.stop.wait(seconds):
             raise Interrupted(self.stop.reason)
 
-    def reset(self, commands: Mapping[str, Sequence[str]]) -> None:
+    def reset(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False) -> None:
         """Remove the containers and make new data. From now on, some services have other ``commands``."""
         removal.clear(self.api, self.host, self.id)
         self._commands = commands
+        self._disks.clear()
+        self._copied.clear()
         for name in ("disks", "files"):
-            (self._directory / name).mkdir(exist_ok=True)
-        for source, target in self.storage.copies.items():
-            self.host.call("copy_tree", source=for_agent(source), target=str(target), **_copying())
-        for volume in self.storage.disks:
-            self._make_disk(volume)
+            (self.directory / name).mkdir(exist_ok=True)
+        if self._copy.backup and not keeps_backup:
+            self.host.call("remove_tree", path=self._copy.backup)
+            os.mkdir(self._copy.backup)
+            os.chmod(self._copy.backup, 0o1777)  # each service may have another user
+        self._provide_data()
 
-    def _make_disk(self, volume: str) -> None:
-        image = str(self._directory / "disks" / f"{next(self._disk_numbers)}.img")
+    def _provide_data(self) -> None:
+        """Make the copies and disks that the present release needs, and that do not exist yet."""
+        for source, target in self.storage.copies.items():
+            if source not in self._copied:
+                self.host.call("copy_tree", source=for_agent(source), target=str(target), **_copying())
+                self._copied.add(source)
+        for volume in self.storage.disks:
+            if volume not in self._disks:
+                self.use_disk(volume, self.new_disk(volume))
+
+    def backup_bytes(self) -> int:
+        return int(self.host.call("survey_tree", root=self._copy.backup, files_max=FILES_MAX)["bytes"])
+
+    def new_disk(self, volume: str) -> Disk:
+        """A disk with what the volume holds at first."""
+        image = str(self.directory / "disks" / f"{next(self._disk_numbers)}.img")
         source = for_agent(self.storage.disks[volume])
-        self._devices[volume] = self.host.call("make_volume", image=image, size=DISK_BYTES, source=source, **_copying())
-        self._disk_images[volume] = image
+        return Disk(image, self.host.call("make_volume", image=image, size=DISK_BYTES, source=source, **_copying()))
+
+    def use_disk(self, volume: str, disk: Disk) -> None:
+        """Let a volume that no container has mounted lie on another disk."""
+        self._disks[volume] = disk
+        if self.is_for_players:
+            aside = self.directory / "disks" / "link"
+            aside.symlink_to(disk.device)
+            aside.replace(self._device_of(volume))
+
+    def _device_of(self, volume: str) -> str:
+        """Players keep one Compose file while the disks change, so that names a link."""
+        if self.is_for_players:
+            return str(self.directory / "disks" / volume)
+        return self._disks[volume].device
 
     def save_disk(self, volume: str) -> None:
         """Keep the present state of a volume whose containers are stopped."""
-        image = self._disk_images[volume]
-        self.host.call("copy_image", source=image, target=image + SAVED, device=self._devices[volume], timeout_s=COPY_S)
+        image, device = self._disks[volume]
+        self.host.call("copy_image", source=image, target=image + SAVED, device=device, timeout_s=COPY_S)
 
     def restore_disk(self, volume: str) -> None:
         """Put a volume whose containers are stopped back to the state of :meth:`save_disk`."""
-        image = self._disk_images[volume]
-        self.host.call("copy_image", source=image + SAVED, target=image, device=self._devices[volume], timeout_s=COPY_S)
+        image, device = self._disks[volume]
+        self.host.call("copy_image", source=image + SAVED, target=image, device=device, timeout_s=COPY_S)
 
-    def up(self, services: Sequence[str]) -> None:
-        """Create and start the containers of some services, without waiting for anything."""
-        document = self._copy.for_running(self.storage, self._devices)
+    def _document(self) -> dict[str, Any]:
+        devices = {volume: self._device_of(volume) for volume in self._disks}
+        document = self._copy.for_running(self.storage, devices)
         for name, command in self._commands.items():
             document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
         for name in self.servers if self._copy.allowed else ():
             document["services"][name] = paging.confined(document["services"][name])
+        # From the start, or the players' first 'up' would find every service changed, and recreate it.
+        for name, service in document["services"].items() if self.is_for_players else ():
+            service["depends_on"] = self._copy.dependencies_of(name)
+        return document
+
+    def document_for_players(self) -> dict[str, Any]:
+        """Compose would give all replicas one disk, so new ones get anonymous volumes, as in the original."""
+        document = self._document()
+        for name, service in document["services"].items():
+            if self.storage.mounts_by_replica(name):
+                service["volumes"] = self._copy.volumes_of(self.storage.mounts_of_any_replica(name))
+        return document
+
+    def up(self, services: Sequence[str]) -> None:
+        """Create and start the containers of some services, without waiting for anything."""
+        self._provide_data()
+        document = self._document()
         for name in services:
             self._create_replicas(document, name)
             self._run_pre_start(document, name)
         self._up(document, services, "--detach")
         self._check_boot_mark()
+
+    def run_shell(self, service: str, command: str, user: str | None, timeout_s: float) -> str:
+        """Run a command in a service's container, or in a new one. Returns the end of its output if it fails."""
+        options = ["-T", *([f"--user={user}"] if user else [])]
+        if service in self.running():
+            words = ["exec", *options, service, "sh", "-c", command]
+        else:
+            words = ["run", "--rm", "--no-deps", "--entrypoint=sh", *options, service, "-c", command]
+        return self._compose(self._document(), *words, timeout_s=timeout_s)
 
     def _create_replicas(self, document: dict[str, Any], name: str) -> None:
         """Compose gives all replicas the same volumes, so those with disks of their own are created one by one."""
@@ -289,8 +384,7 @@ class Sandbox:
     def _stop_with_hooks(self, services: Sequence[str]) -> None:
         """Stop those of the services that have ``pre_stop`` hooks, which only Compose runs."""
         hooked = [name for name in services if self.project.services[name].get("pre_stop")]
-        document = self._copy.for_running(self.storage, self._devices)
-        if hooked and (why := self._compose(document, "stop", *hooked, timeout_s=START_S)):
+        if hooked and (why := self._compose(self._document(), "stop", *hooked, timeout_s=START_S)):
             raise Deviation(f"a pre_stop hook of {listed(hooked)} has failed: {why.splitlines()[-1]}")
 
     def _up(self, document: Mapping[str, Any], services: Sequence[str], *flags: str) -> None:
@@ -303,13 +397,24 @@ class Sandbox:
         containers = self.containers()
         for wave in waves:
             self._stop_with_hooks(wave)
-            running = [container["Id"] for name, container in each_container(containers) if name in wave]
-            engine.at_once(self.api.stop, running)
-        for _, container in each_container(containers):
-            engine.remove(self.api.remove_container, container["Id"], force=True, v=True)
+            self.stop_containers([entry for entry in each_container(containers) if entry[0] in wave])
+        self.remove_containers([container for _, container in each_container(containers)])
         for volume in self.storage.anonymous_disks:
             engine.remove(self.api.remove_volume, f"{self.id}_{volume}", force=True)
-            self._make_disk(volume)
+            self.use_disk(volume, self.new_disk(volume))
+
+    def stop_containers(self, containers: Sequence[tuple[str, Inspected]]) -> set[str]:
+        """Stop containers, each with its service, as Docker does. Returns the services that had to be killed."""
+        running = [entry for entry in containers if entry[1]["State"]["Running"]]
+        kills = engine.at_once(partial(stop_or_kill, self.api), [container for _, container in running])
+        killed = {name for (name, _), was_killed in zip(running, kills, strict=True) if was_killed}
+        for name, _ in running:
+            self.stops[name] = self.stops.get(name, False) or name in killed
+        return killed
+
+    def remove_containers(self, containers: Sequence[Inspected]) -> None:
+        for container in containers:
+            engine.remove(self.api.remove_container, container["Id"], force=True, v=True)
 
     def _check_boot_mark(self) -> None:
         """Refuse a Compose that has told Docker to create a missing boot mark. Its versions differ in that."""
@@ -329,6 +434,10 @@ class Sandbox:
         for container in sorted(map(self.api.inspect_container, ours), key=itemgetter("Name")):
             found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
         return found
+
+    def has_containers(self, service: str) -> bool:
+        labels = [f"{PROJECT}={self.id}", f"{SERVICE}={service}", f"{ONE_OFF}=False"]
+        return bool(self.api.containers(all=True, quiet=True, filters={"label": labels}))
 
     def running(self) -> dict[str, list[Inspected]]:
         """The containers of each service whose first one runs."""
@@ -365,13 +474,6 @@ class Sandbox:
         except RuntimeFailed as error:
             return 1, str(error)
 
-    def memory_bytes(self) -> int:
-        """What the running containers use."""
-        total = 0
-        for _, container in each_container(self.running()):
-            total += self.api.stats(container["Id"], stream=False, one_shot=True)["memory_stats"].get("usage", 0)
-        return total
-
     def output(self, service: str, lines: int = LOG_LINES) -> str:
         """The end of what a service has printed, without the project's secrets."""
         output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
@@ -407,7 +509,7 @@ class Sandbox:
             for addresses in network["IPAM"]["Config"]:
                 if "." in addresses["Subnet"]:  # the rules are for IPv4
                     subnets.append(addresses["Subnet"])
-        self.host.call("nft", text=firewall.count_requests(self.id, subnets, ports))
+        self.host.call("nft", text=firewall.count_requests(self.id, subnets, ports, self._family))
 
     def requests(self) -> Counter[tuple[str, str]]:
         """The packets with data that each service has sent to the ports of each other since :meth:`count_requests`."""
@@ -420,7 +522,7 @@ class Sandbox:
         return by_link
 
     def requests_by_address(self) -> Counter[tuple[str, str]]:
-        return firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id)))
+        return firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id, self._family)))
 
 
 def _copying() -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Decides what takes the place of each of the project's mounts in the copy."""
+"""Decides which disk or copied file takes the place of each of a Compose project's mounts in a private copy."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Mount = dict[str, Any]
 
 
 class Use(NamedTuple):
-    """A service's mount of a disk."""
+    """One service's mount of a private copy's disk: the path, and whether it can write there."""
 
     service: str
     path: str
@@ -22,10 +22,16 @@ class Use(NamedTuple):
 
 
 class Storage:
-    """Each volume or directory that can be written to gets a disk; a writable file is copied below ``directory``.
-    ``declared`` has the ``VOLUME`` paths of each service's image."""
+    """The disks and copied files that replace a project's mounts in a private copy.
 
-    def __init__(self, project: Project, declared: Mapping[str, Sequence[str]], directory: Path) -> None:
+    Each volume or directory that can be written to gets a disk; a writable file is copied below ``directory``.
+    ``declared`` has the ``VOLUME`` paths of each service's image. What another release of the project has too, as
+    ``beside`` has it, gets the same disk.
+    """
+
+    def __init__(
+        self, project: Project, declared: Mapping[str, Sequence[str]], directory: Path, beside: Storage | None = None
+    ) -> None:
         self.volumes: list[str] = []
         self.disks: dict[str, str] = {}
         """The volumes that have a disk, each with the directory that it starts as a copy of, if any."""
@@ -33,12 +39,13 @@ class Storage:
         """Those that stand for a volume without a name, which a new container does not get back."""
         self._replica_disks: dict[str, list[str]] = {}
         """For each of these whose service has replicas, the disk of each replica; the first is itself."""
-        self.copies: dict[str, Path] = {}
+        self.copies: dict[str, Path] = dict(beside.copies) if beside else {}
         self._project = project
         self._directory = directory
         self._uses: dict[str, list[Use]] = {}
         """By volume."""
-        self._disk_of_source: dict[tuple[str, str], str] = {}
+        self._disk_of_source: dict[tuple[str, str], str] = dict(beside._disk_of_source) if beside else {}
+        self._prefix = "other-disk" if beside else "disk"
         own_mounts = {}
         for name, service in project.services.items():
             own_mounts[name] = [*service["volumes"], *_implied_mounts(service, declared.get(name, ()))]
@@ -63,6 +70,10 @@ class Storage:
                 return self._replica_disks.get(volume, [volume])
         return []
 
+    def places_of(self, volume: str) -> list[str]:
+        """Where a volume is mounted, in the form ``web:/data``."""
+        return [f"{use.service}:{use.path}" for use in self._uses[volume]]
+
     def sharers(self, service: str, path: str) -> list[Use]:
         """The other containers' mounts of the disk that a service has at a path, those of its replicas too."""
         has_replicas = replicas(self._project.services[service]) > 1
@@ -78,6 +89,14 @@ class Storage:
             return []
         count = replicas(self._project.services[service])
         return [[self._of_replica(mount, number) for mount in mounts] for number in range(count)]
+
+    def mounts_of_any_replica(self, service: str) -> list[Mount]:
+        """Its mounts with anonymous volumes in place of the disks that each replica has to itself."""
+        mounts = []
+        for mount in self.mounts[service]:
+            is_own = mount.get("source") in self._replica_disks
+            mounts.append({"type": "volume", "target": mount["target"]} if is_own else mount)
+        return mounts
 
     def _of_replica(self, mount: Mount, number: int) -> Mount:
         disks = self._replica_disks.get(mount.get("source", ""))
@@ -131,10 +150,10 @@ class Storage:
 
     def _on_disk(self, service: str, number: int, mount: Mount) -> Mount:
         """Give a mount a disk, and return the fields that change."""
-        volume = f"disk-{service}-{number}"
-        if mount["source"]:
-            volume = self._disk_of_source.setdefault((mount["type"], mount["source"]), volume)
-        else:
+        # A new container of a service inherits its anonymous volumes.
+        source = (mount["type"], mount["source"] or f"{service}:{mount['target']}")
+        volume = self._disk_of_source.setdefault(source, f"{self._prefix}-{service}-{number}")
+        if not mount["source"]:
             self.anonymous_disks.append(volume)
             self._add_replica_disks(service, volume)
         self.volumes.append(volume)

@@ -19,6 +19,8 @@ TESTS = re.compile("test|e2e|cypress|playwright|selenium", re.IGNORECASE)
 
 
 class LeftOut(NamedTuple):
+    """A service, or some of its settings, that a private copy leaves out because it would not be private with them."""
+
     service: str
     settings: list[str]
     """Those that are unsafe."""

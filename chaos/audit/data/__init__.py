@@ -1,1 +1,1 @@
-"""The data of a private copy: stores, queues, volumes, and what lies outside of them."""
+"""Finds and checks the data of an audit's private copy: in stores, queues and volumes, and in files outside of them."""

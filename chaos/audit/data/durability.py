@@ -11,9 +11,9 @@ from functools import partial
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.store_discovery import connect, message_of, output_of
 from chaos.audit.data.stores import client_of
-from chaos.audit.gaps import NAMED_MAX, Gap
 from chaos.audit.model import Layout, Store
-from chaos.audit.series import Experiment
+from chaos.audit.planning.gaps import NAMED_MAX, Gap
+from chaos.audit.planning.series import Experiment
 from reports.phrases import shortened
 
 

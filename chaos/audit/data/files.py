@@ -1,4 +1,4 @@
-"""The files that a container has written, and the place that each lies in."""
+"""Lists the files that a container has written, with the mount or layer of each, and tells which hold data."""
 
 from __future__ import annotations
 
@@ -35,6 +35,8 @@ SCRATCH = re.compile(r"cache|celerybeat|\.pki/|^/tmp/.+/|/(tests?|fixtures)/", r
 
 
 class File(NamedTuple):
+    """A file that a container has written, with the mount or layer that it lies in."""
+
     path: str
     """In the container."""
     place: str

@@ -10,7 +10,10 @@ from loadgen.clients.base import Consumer
 
 
 class Headcount(NamedTuple):
-    """How many parts of a worker take jobs. Which ones does not matter: a standby may take over."""
+    """The numbers of a worker service's replicas and queue consumers that take jobs.
+
+    Which ones does not matter: a standby may take over.
+    """
 
     replicas: int = 1
     consumers: int = 0

@@ -17,11 +17,11 @@ ATTEMPTS = 5
 
 
 class Unchecked(Exception):
-    """The check says nothing about the database. The text says why."""
+    """Raised if SQLite's integrity check cannot tell whether a database is intact. The text says why."""
 
 
 class Integrity(NamedTuple):
-    """The results of checking several databases."""
+    """The results of SQLite's integrity check on several databases: which are intact, damaged or unchecked."""
 
     intact: list[str]
     damaged: dict[str, str]

@@ -1,4 +1,4 @@
-"""The log files of services that do not print their log."""
+"""Reads what services that do not print their log have added to their log files."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ TAIL_BYTES = 256 << 10
 
 
 class LogFiles:
-    """Their sizes at one moment."""
+    """Notes the sizes of the services' log files at one moment, to read later what has been added."""
 
     def __init__(self, sandbox: Sandbox, layout: Layout) -> None:
         self._sandbox = sandbox

@@ -1,4 +1,4 @@
-"""Whether a store is a cache, a queue, a message bus or a store proper. Pure."""
+"""Decides whether an application uses a data store as a cache, a queue, a message bus or a store proper. Pure."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ CACHE_LABEL = "blackstart.cache"
 
 
 class Purpose(NamedTuple):
+    """The use that an application makes of a data store: a cache, a queue, a message bus or a store proper."""
+
     is_cache: bool
     text: str = ""
     """Such as ``a queue, because it receives BRPOP``; empty for a server that is only ever one thing."""

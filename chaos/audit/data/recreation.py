@@ -9,18 +9,17 @@ import secrets
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
 
 from blackstart.errors import Deviation
 from chaos.audit.controls.restarts import Restarts
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, File, declared_places, written_files
 from chaos.audit.data.store_discovery import connect, has_mark, write_mark
+from chaos.audit.discovery.startup import PATIENCE_S, DoesNotStart, Startup
+from chaos.audit.judging.routes import Observation
 from chaos.audit.load.journeys import Trials
-from chaos.audit.load.requesting import await_load, await_pages, errors_at, orders_for, pages_of
+from chaos.audit.load.requesting import await_load, await_pages, errors_at, pages_of
 from chaos.audit.model import Layout, Store
-from chaos.audit.routes import Observation
-from chaos.audit.startup import PATIENCE_S, DoesNotStart, Startup
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import NotRestarted
 from reports.phrases import counted, shortened
@@ -32,16 +31,21 @@ READING_S = 15.0
 
 
 class Recreation:
-    """One play. ``waves`` are the services in the order in which they were started."""
+    """One play of the experiment ``recreate``, which gives the services new containers on their declared volumes.
 
-    def __init__(self, sandbox: Sandbox, layout: Layout, waves: Sequence[Sequence[str]], restarts: Restarts) -> None:
+    ``waves`` are the services in the order in which they were started.
+    """
+
+    def __init__(
+        self, sandbox: Sandbox, layout: Layout, waves: Sequence[Sequence[str]], restarts: Restarts, timeout_s: float
+    ) -> None:
         self._restarts = restarts
         self._sandbox = sandbox
         self._layout = layout
         self._waves = waves
         self._seen = Observation()
         self._mark = secrets.token_hex(8)
-        self._trials = Trials(sandbox, partial(orders_for, sandbox, layout.traffic))
+        self._trials = Trials(sandbox, layout.traffic, timeout_s)
         self._stores: dict[str, Store] = {}
         """Those that a client can write to, and that should keep it."""
         for name, service in layout.services.items():

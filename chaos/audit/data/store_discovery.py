@@ -17,7 +17,7 @@ from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected, overlapping
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import TABLE, Login, StoreClient, Usage
-from loadgen.custom.plugin import load_client
+from loadgen.plugin import load_client
 
 SECRET_FILE_BYTES = 4096
 COMMAND_S = 20.0
@@ -83,7 +83,7 @@ def with_purpose(sandbox: Sandbox, service: str, store: Store, usage: Usage) -> 
 
 
 class StoreDiscovery:
-    """Examines the store in one container of a service."""
+    """Finds out how to log in to the data store in one container of a private copy, and where its data is."""
 
     def __init__(self, sandbox: Sandbox, service: str, container: Inspected) -> None:
         self._sandbox = sandbox

@@ -1,4 +1,7 @@
-"""The data stores that an audit knows: those that have a shipped client, and some that have none. Pure."""
+"""Recognizes data stores by image and protocol, and knows their logins and the settings that sync every write. Pure.
+
+An audit knows those that have a shipped client, and some that have none.
+"""
 
 from __future__ import annotations
 

@@ -9,12 +9,12 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from chaos.audit import gaps
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, EVER, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
-from chaos.audit.gaps import Gap
 from chaos.audit.model import Layout, Volume
+from chaos.audit.planning import gaps
+from chaos.audit.planning.gaps import Gap
 from chaos.machines.docker.sharing import Inspected, overlapping
 
 DATABASES_MAX = 20
@@ -23,7 +23,7 @@ LOG_FILES_MAX = 4
 
 
 class Changed(NamedTuple):
-    """A data file in a volume."""
+    """A data file that a service has changed in one of its volumes."""
 
     service: str
     volume: str
@@ -39,7 +39,10 @@ def changed_data(sandbox: Sandbox, since_wall_s: float) -> set[Changed]:
 
 
 class VolumeSurvey:
-    """Adds volumes and undeclared data to a layout. ``by_load`` is what the load has written."""
+    """Finds where a private copy's services keep data, in volumes or undeclared, and adds it to the audit's layout.
+
+    ``by_load`` is what the load has written.
+    """
 
     def __init__(self, sandbox: Sandbox, layout: Layout, by_load: Collection[Changed]) -> None:
         self.gaps: list[Gap] = []

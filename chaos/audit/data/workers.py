@@ -1,4 +1,7 @@
-"""Whether the workers of a copy take jobs. That a worker's process exists says little: its loop may have died."""
+"""Checks whether the workers of a private copy take jobs.
+
+That a worker's process exists says little: its loop may have died.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +11,11 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from itertools import product
 
-from chaos.audit import sockets
 from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.headcount import Headcount
 from chaos.audit.data.store_discovery import connect, message_of, output_of
 from chaos.audit.data.stores import client_of
+from chaos.audit.discovery import sockets
 from chaos.audit.model import Layout, Link
 from chaos.machines.docker.containers import networks_of
 from loadgen.clients.base import Consumer
@@ -27,6 +30,8 @@ Look = dict[Link, set[Consumer]]
 
 
 class Workers:
+    """Finds the services of a private copy that take jobs from a queue, and checks that they still do."""
+
     def __init__(self, sandbox: Sandbox, layout: Layout) -> None:
         self.unobservable: dict[str, str] = {}
         """Why the latest look at a queue has failed, by service."""

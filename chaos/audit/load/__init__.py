@@ -1,1 +1,4 @@
-"""The HTTP load of an audit: where it enters the copy, its routes and journeys, and what it reaches."""
+"""Builds the HTTP load that an audit sends to its private copy of a Compose project.
+
+It finds where requests can enter, chooses the routes and journeys, and measures which services they reach.
+"""

@@ -10,12 +10,12 @@ from urllib.parse import urljoin, urlsplit
 
 from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import InputError
-from chaos.journeys.specification import Specification
-from loadgen.custom.ports import is_localhost
-from loadgen.custom.recorder import Orders
 from loadgen.journey.answers import Answer
+from loadgen.journey.generators.specification import Specification
 from loadgen.journey.session import REDIRECTS, REDIRECTS_MAX
 from loadgen.journey.site import Failed, Outgoing, Site
+from loadgen.ports import is_localhost
+from loadgen.recorder import Orders
 
 PAGES_MAX = 10
 SPECIFICATIONS = (
@@ -31,6 +31,11 @@ RANDOM = re.compile(r"(?=[a-z]*\d)[0-9a-f]{8}|(?=\w*\d)(?=\w*[A-Z])\w{12}")
 """An id that another copy of the project would not have."""
 
 
+def without_query(url: str) -> str:
+    """A URL for messages: its query may hold a token."""
+    return urlsplit(url)._replace(query="", fragment="").geturl()
+
+
 def origin_of(url: str) -> str:
     parts = urlsplit(url)
     return f"{parts.scheme}://{parts.netloc}"
@@ -43,7 +48,10 @@ def is_repeatable(url: str) -> bool:
 
 
 class Browser:
-    """Requests pages of the copy, without cookies. ``own_names`` are what its services call themselves."""
+    """Requests pages of an audit's private copy, without cookies, to find routes by their redirects and links.
+
+    ``own_names`` are what the copy's services call themselves.
+    """
 
     def __init__(self, orders: Orders, own_names: Collection[str]) -> None:
         self._site = Site(lambda: orders)

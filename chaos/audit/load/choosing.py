@@ -18,7 +18,7 @@ WRITE_RATE_MAX = 50.0
 
 
 class Candidate(NamedTuple):
-    """A URL that works, and that the user has not named."""
+    """A working URL that an audit has found by itself, and may add to the routes that the user has named."""
 
     url: str
     source: Literal["entry", "page", "health"]

@@ -1,4 +1,4 @@
-"""Where load can enter a project, as its Compose file has it: published ports, and what a proxy is told. Pure."""
+"""Finds in a Compose file where load can enter a project: published ports, and what a proxy is told. Pure."""
 
 from __future__ import annotations
 

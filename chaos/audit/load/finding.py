@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 import re
+import time
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from blackstart.errors import InputError
-from chaos.audit import sockets
 from chaos.audit.copy.sandbox import Sandbox, address_of
-from chaos.audit.gaps import Gap
+from chaos.audit.discovery import sockets
+from chaos.audit.discovery.startup import PATIENCE_S
 from chaos.audit.load import entries
-from chaos.audit.load.browsing import Browser, is_repeatable, origin_of
+from chaos.audit.load.browsing import Browser, is_repeatable, origin_of, without_query
 from chaos.audit.load.choosing import Candidate
-from chaos.audit.load.requesting import await_urls, errors_at, orders_for
+from chaos.audit.load.requesting import POLL_S, await_urls, errors_at, orders_for
 from chaos.audit.load.traffic import with_openapi
 from chaos.audit.model import Service, Traffic
-from chaos.journeys.specification import Specification
+from chaos.audit.planning.gaps import NEEDS_A_LOGIN, Gap, of_route
 from chaos.machines.docker.sharing import Inspected
-from loadgen.custom.ports import host_and_port
-from loadgen.custom.urls import routes_of
+from loadgen.journey.generators.specification import Specification
+from loadgen.ports import host_and_port
+from loadgen.urls import routes_of
 from reports.phrases import counted
 
 LOCAL_URL = re.compile(r"(?:(https?)://)?(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[\w./~-]*)")
@@ -30,8 +32,11 @@ OF_A_SPECIFICATION_MAX = 12
 
 
 class RouteFinder:
-    """Afterwards ``traffic`` has what the user wants and works, ``entries`` and ``candidates`` the routes that may be
-    added to it, and ``gaps`` those that cannot be tested."""
+    """Finds the HTTP routes of a running private copy that the load can use.
+
+    Afterwards ``traffic`` has what the user wants and works, ``entries`` and ``candidates`` the routes that may be
+    added to it, and ``gaps`` those that cannot be tested.
+    """
 
     def __init__(self, sandbox: Sandbox, services: dict[str, Service], wanted: Traffic) -> None:
         self.traffic = wanted
@@ -40,6 +45,8 @@ class RouteFinder:
         self._starts: list[str] = []
         """The URLs whose redirects lead to the entries."""
         self.gaps: list[Gap] = []
+        self.refused: dict[str, Gap] = {}
+        """The URLs that ask for a login, each with its gap."""
         self._sandbox = sandbox
         self._services = services
         self._running = sandbox.running()
@@ -49,6 +56,12 @@ class RouteFinder:
     def find(self) -> None:
         """Raises :class:`InputError` if it is not clear where the load goes."""
         self._find_roots()
+        # Some servers listen long before they answer.
+        deadline = time.monotonic() + PATIENCE_S
+        while self.traffic.host == "/" and not self._roots and time.monotonic() < deadline:
+            self._sandbox.say("waiting for a port to speak HTTP")
+            self._sandbox.sleep(POLL_S)
+            self._find_roots()
         wanted = self.traffic
         if wanted.locustfile:
             if not self._roots and wanted.services().isdisjoint(self._running):
@@ -107,9 +120,13 @@ class RouteFinder:
         if not url.startswith("/"):
             return url
         origins = list(map(origin_of, self._roots))
-        if len(origins) != 1:
+        if not origins:
+            tried = ", ".join(f"{name}:{service.port}" for name, service in self._services.items() if service.port)
+            hint = "If the application is slow to start, give it a health check. Or name its port with --url."
+            raise InputError(f"no port of the copy has answered in HTTP ({tried or 'none is open'})", hint=hint)
+        if len(origins) > 1:
             found = ", ".join(f"{origin} ({self._service_at(origin)})" for origin in origins)
-            raise InputError("give the load's host and port with --url", hint=f"These speak HTTP: {found or 'none'}.")
+            raise InputError("give the load's host and port with --url", hint=f"These speak HTTP: {found}.")
         return origins[0] + url
 
     def _browser(self) -> Browser:
@@ -130,9 +147,11 @@ class RouteFinder:
 
     def _note_broken(self, errors: dict[str, str], urls: list[str]) -> None:
         for route, url in routes_of(urls).items():
-            if url in errors:
-                why = f"{route} fails without any fault ({errors[url]}); name routes that work with --url"
-                self.gaps.append(Gap(f"route:{route.removeprefix('GET ')}", why))
+            if url not in errors:
+                continue
+            self.gaps.append(of_route(route, without_query(url), errors[url]))
+            if errors[url] in NEEDS_A_LOGIN:
+                self.refused[url] = self.gaps[-1]
 
     def _explore(self) -> None:
         """Find routes without any help."""

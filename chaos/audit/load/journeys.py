@@ -1,23 +1,30 @@
-"""Plays journeys on the private copy outside a game day: which prove themselves, and what becomes of their writes."""
+"""Plays journeys on an audit's private copy outside a game day, to see which work and whether their writes last."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+import re
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 
+from msgspec import structs
+
+from blackstart import Node
 from blackstart.errors import Deviation, InputError
-from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.gaps import Gap
+from chaos.audit.copy.sandbox import Sandbox, address_of
 from chaos.audit.load.reach import Reach, Use
-from chaos.audit.model import Traffic
-from loadgen.custom.recorder import Orders
+from chaos.audit.load.requesting import orders_for
+from chaos.audit.model import Traffic, role_of
+from chaos.audit.planning.gaps import Gap
+from chaos.machines.docker.sharing import Inspected
 from loadgen.journey import file
-from loadgen.journey.proof import Doubled, Unproven
+from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
+from loadgen.journey.session import ONE_SESSION
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
+from loadgen.recorder import Orders
 from loadgen.workloads.journey import Written
 from reports.rundir.clock import boot_s
 
@@ -25,21 +32,56 @@ WRITES = 10
 POLL_S = 0.25
 AFTERWARDS_S = 1.0
 """For work in the background."""
+EMPTY = (
+    "The copy has empty volumes. Let the journey's 'setup' create the account, and whatever the write belongs to, such "
+    "as a project; a request of the setup may have 'signed-in: true'."
+)
 
 
 class DoublesWrites(Deviation):
-    """The proof of a journey has found one of its writes twice."""
+    """Raised if a journey that is tried without any fault finds one of its writes twice."""
 
 
 class Trials:
-    """The journeys on one copy. ``orders`` is asked for each request, because new containers have new addresses."""
+    """Writes and reads back values with the journeys on an audit's private copy, outside a game day.
 
-    def __init__(self, sandbox: Sandbox, orders: Callable[[], Orders]) -> None:
+    ``timeout_s`` is the audit's.
+    """
+
+    def __init__(self, sandbox: Sandbox, traffic: Traffic, timeout_s: float) -> None:
         self._sandbox = sandbox
-        self._orders = orders
+        self._traffic = traffic
+        self._timeout_s = max(timeout_s, PROOF_TIMEOUT_S)
         self.journeys: list[Trial] = []
         """Those that have proved themselves."""
+        self._aim: tuple[Node, int] | None = None
         self._written: list[tuple[Trial, Written]] = []
+
+    def _orders(self) -> Orders:
+        """Asked for each request, because new containers have new addresses."""
+        orders = structs.replace(orders_for(self._sandbox, self._traffic), timeout_s=self._timeout_s)
+        if self._aim is None:
+            return orders
+        node, port = self._aim
+        return structs.replace(orders, nodes=[node], ports=dict.fromkeys(orders.ports, f"{node.role}:{port}"))
+
+    @contextmanager
+    def aimed_at(self, service: str, container: Inspected, port: int) -> Iterator[None]:
+        """Within the block, all requests go to one container, past any balancer."""
+        self._aim = Node(service, address_of(container), "", role_of(service)), port
+        try:
+            yield
+        finally:
+            self._aim = None
+
+    def all_work(self) -> bool:
+        """Whether each journey can write, and read without an error."""
+        try:
+            for trial in self.journeys:
+                trial.visitor.read(trial.visitor.write(trial.terms))
+        except Failed:
+            return False
+        return True
 
     def proven(self, traffic: Traffic, gaps: list[Gap]) -> Traffic:
         """The traffic without the generated journeys that do not prove themselves, which are added to ``gaps``.
@@ -55,17 +97,31 @@ class Trials:
             except Doubled as why:
                 raise DoublesWrites(str(why)) from None
             except Unproven as why:
-                problem = self._sandbox.project.redact(f"{name} does not prove itself: {why}")
+                problem = self._sandbox.project.redact(f"{name} does not prove itself at {traffic.host}: {why}")
                 if name not in traffic.generated:
                     hint = "\n".join(f"setup: {failure}" for failure in trial.setup_failures)
+                    if not hint and re.search(r"HTTP 40[134]\b|asks for a", problem):
+                        hint = EMPTY
                     raise Deviation(problem, hint=self._sandbox.project.redact(hint) or None) from None
                 gaps.append(Gap(f"journey:{name}", f"the generated {problem}", is_optional=True))
                 for path in traffic.generated[name]:
                     gaps.append(Gap(f"route:{path}", f"GET {path}: it has no example, and {name} does not work"))
                 continue
+            if trial.has_one_session:
+                gaps.append(Gap(f"sessions:{name}", f"{name}: {ONE_SESSION}", is_optional=True))
             kept[name] = text
             self.journeys.append(trial)
         return replace(traffic, journeys=kept, host=traffic.host if kept else "")
+
+    def signed_in(self, traffic: Traffic, urls: Collection[str]) -> Traffic:
+        """The traffic with those of some URLs that work in a journey's session. That journey becomes its first."""
+        paths = [url.removeprefix(traffic.host) for url in urls if url.startswith(f"{traffic.host}/")]
+        working = {trial.terms.source: [path for path in paths if _gets(trial, path)] for trial in self.journeys}
+        if not any(working.values()):
+            return traffic
+        best = max(working, key=lambda source: len(working[source]))
+        journeys = {best: traffic.journeys[best], **traffic.journeys}
+        return replace(traffic, journeys=journeys, signed_in=tuple(working[best]))
 
     def _execute(self, traffic: Traffic, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         service = traffic.services_by_role.get(service.lower(), service)
@@ -91,6 +147,10 @@ class Trials:
 
         return Use(reach.of(write_only, WRITES, AFTERWARDS_S).links, reach.of(self.write).took_s)
 
+    def use_of_page(self, reach: Reach, source: str, path: str) -> Use:
+        trial = next(trial for trial in self.journeys if trial.terms.source == source)
+        return reach.of(partial(_gets, trial, path))
+
     def await_writes(self) -> int:
         """Wait until those of :meth:`write` can be read, and forget those that never can. Returns how many are left."""
         while (missing := self._missing()) and boot_s() < max(written.due_s for _, written in missing):
@@ -107,3 +167,11 @@ class Trials:
 
     def _missing(self) -> list[tuple[Trial, Written]]:
         return [(trial, written) for trial, written in self._written if not trial.visitor.read(written)]
+
+
+def _gets(trial: Trial, path: str) -> bool:
+    try:
+        trial.get(path)
+    except Failed:
+        return False
+    return True

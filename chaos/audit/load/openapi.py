@@ -5,10 +5,12 @@ from __future__ import annotations
 from typing import NamedTuple
 from urllib.parse import urlencode
 
-from chaos.journeys.specification import Missing, Specification
+from loadgen.journey.generators.specification import Missing, Specification
 
 
 class Routes(NamedTuple):
+    """The GET routes of an OpenAPI file: the URLs that can be requested, and the paths that cannot."""
+
     urls: list[str]
     left_out: dict[str, str]
     """Why a route cannot be requested, by its path."""

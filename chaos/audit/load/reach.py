@@ -18,13 +18,15 @@ TIME_MAX_S = 3.0
 
 
 class Use(NamedTuple):
+    """The links between services that a request uses, and the time that it takes."""
+
     links: set[Link]
     took_s: float
     """The median time of one request."""
 
 
 class Reach:
-    """Counts packets while nothing else loads the copy."""
+    """Measures which links between services a request uses, by counting packets while nothing else loads the copy."""
 
     def __init__(self, sandbox: Sandbox, stores: Collection[str]) -> None:
         self._sandbox = sandbox

@@ -1,4 +1,4 @@
-"""Requests to a private copy from this process."""
+"""Requests URLs of an audit's private copy from this process, to see whether they work or to wait until they do."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from functools import partial
 
 from blackstart import Node
 from chaos.audit.copy.sandbox import Sandbox, address_of
+from chaos.audit.discovery.startup import PATIENCE_S
 from chaos.audit.model import Traffic, role_of
-from chaos.audit.startup import PATIENCE_S
 from chaos.machines.docker import engine
-from loadgen.custom import urls
-from loadgen.custom.recorder import Orders
+from loadgen import urls
+from loadgen.recorder import Orders
 
 POLL_S = 0.5
 PAGE_TRIALS = 3

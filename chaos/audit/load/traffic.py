@@ -13,17 +13,17 @@ from blackstart._shared.documents.problems import DocumentError
 from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
-from chaos.audit.gaps import Gap
 from chaos.audit.load import entries
 from chaos.audit.load.openapi import routes_in
 from chaos.audit.model import Traffic, role_of
-from chaos.journeys.draft import file_name
-from chaos.journeys.from_specification import journeys_of
-from chaos.journeys.specification import Specification
-from chaos.systems.external.file import JOURNEYS_MAX, TargetFile
-from chaos.systems.external.load import require_locust
-from loadgen.custom.ports import host_and_port, is_localhost
+from chaos.audit.planning.gaps import Gap
+from chaos.systems.file import JOURNEYS_MAX, TargetFile
+from chaos.systems.load import require_locust
 from loadgen.journey import file as journey_file
+from loadgen.journey.generators.draft import file_name
+from loadgen.journey.generators.from_specification import journeys_of
+from loadgen.journey.generators.specification import Specification
+from loadgen.ports import host_and_port, is_localhost
 from reports.phrases import listed
 
 ROUTES_MAX = 40
@@ -160,7 +160,7 @@ def _with_generated(
     traffic: Traffic, specification: Specification, base: str, unrequested: Container[str], gaps: list[Gap]
 ) -> Traffic:
     """Add the journeys that can be made from a file. Why others cannot is added to ``gaps``."""
-    drafts, left_out = journeys_of(specification, urlsplit(base).path)
+    drafts, left_out, _ = journeys_of(specification, urlsplit(base).path)
     journeys = dict(traffic.journeys)
     generated = {}
     for draft in drafts:

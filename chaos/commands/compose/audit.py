@@ -1,4 +1,4 @@
-"""``blackstart audit``: from a Compose file to findings."""
+"""``blackstart audit``: breaks a private copy of a Compose project, to find what hangs, stays down or loses data."""
 
 from __future__ import annotations
 
@@ -8,15 +8,19 @@ import secrets
 import shlex
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from blackstart._shared.documents.source import read_text
+from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
-from chaos.audit.expectation import expected
-from chaos.audit.series import refuse_inconceivable
+from chaos.audit.discovery.expectation import expected
+from chaos.audit.model import Traffic
+from chaos.audit.planning.series import refuse_inconceivable
+from chaos.audit.rehearsals.request import Rehearsals, read_backup
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
@@ -32,17 +36,44 @@ from chaos.commands.compose.options import (
     split,
 )
 from chaos.commands.compose.playing import play_series
+from chaos.commands.compose.private_copy import rehearsals_in
 from chaos.commands.new_files import make_directory
 from chaos.commands.run import finish, play
 from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
+from reports.alerts.selector import selector_of
 from reports.audit import render
-from reports.audit.result import KINDS, Audit, Untested
+from reports.audit.result import ALERT_WITHIN_S, KINDS, Audit, Untested
 
+ALERT_WITHIN = format_duration(ALERT_WITHIN_S)
 LABEL = rf"({'|'.join(KINDS)}|untested):[^\s,;]+"
 """What the file for ``--accept`` has on each line."""
+
+Accept = Annotated[Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings and gaps, one a line.")]
+Budget = Annotated[str | None, typer.Option(help="Play only the most valuable experiments that fit, such as 5m.")]
+Copies = Annotated[
+    int | None, typer.Option(min=1, max=16, help="Copies that play side by side; by default, as many as fit.")
+]
+RequireAlerts = Annotated[
+    bool,
+    typer.Option("--require-alerts", help="Harm that no alert of the project's Prometheus notices is a finding."),
+]
+Pages = Annotated[
+    str, typer.Option(metavar="LABELS", help="""The alerts that page somebody, such as '{severity="page"}'.""")
+]
+AlertWithin = Annotated[
+    str, typer.Option(help="A pending alert that would fire later than this has not noticed the harm.")
+]
+Backup = Annotated[
+    Path | None,
+    typer.Option(metavar="FILE", help="Rehearse a restore, with the backup and restore steps of this file."),
+]
+Older = Annotated[
+    str, typer.Option("--from", metavar="REF", help="Rehearse an upgrade from this git reference or Compose file.")
+]
+Surge = Annotated[bool, typer.Option("--surge", help="See whether the project recovers from a surge of its load.")]
 
 app = typer.Typer(add_completion=False)
 
@@ -60,21 +91,17 @@ def audit(
     skipped: Skipped = None,
     allowed: Allowed = None,
     only: Annotated[list[str] | None, typer.Option(help="A fault, service or experiment to play; repeatable.")] = None,
-    accept: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Ids of accepted findings and gaps, one a line.")
-    ] = None,
+    accept: Accept = None,
     timeout: Annotated[str, typer.Option(help="A request hangs if it is unanswered for so long.")] = f"{TIMEOUT_S:g}s",
     recovery: Recovery = None,
-    budget: Annotated[
-        str | None, typer.Option(help="Play only the most valuable experiments that fit, such as 5m.")
-    ] = None,
-    copies: Annotated[
-        int | None, typer.Option(min=1, max=16, help="Copies that play side by side; by default, as many as fit.")
-    ] = None,
-    require_alerts: Annotated[
-        bool,
-        typer.Option("--require-alerts", help="Harm that no alert of the project's Prometheus notices is a finding."),
-    ] = False,
+    budget: Budget = None,
+    copies: Copies = None,
+    backup: Backup = None,
+    older: Older = "",
+    surge: Surge = False,
+    require_alerts: RequireAlerts = False,
+    pages: Pages = "",
+    alert_within: AlertWithin = ALERT_WITHIN,
     playbook: Annotated[str | None, typer.Option("--play", help="Play this playbook instead of the series.")] = None,
     targets: Annotated[Path | None, typer.Option(metavar="FILE", help="The target file for --play.")] = None,
     out: Annotated[Path, typer.Option(help="Where the audit's directory goes.")] = Path("runs"),
@@ -87,36 +114,53 @@ def audit(
     Your running project and its data are never touched.
     """
     limits = _limits(timeout, recovery, budget, copies)._replace(requires_alerts=require_alerts)
+    alert_within_s = _seconds("--alert-within", alert_within, 1, 86400)
+    _check_selector(pages)
     if as_markdown and (as_json or dry):
         raise InputError("--markdown cannot go with --json or --dry-run")
-    if bool(playbook) != bool(targets) or (
-        playbook and any((urls, openapi, locustfile, journeys, only, accept, budget, copies, dry, as_markdown))
-    ):
+    rehearsals = Rehearsals(read_backup(backup) if backup else None, older, surge)
+    of_a_series = (urls, openapi, locustfile, journeys, only, accept, budget, copies, dry, as_markdown, *rehearsals)
+    if bool(playbook) != bool(targets) or (playbook and any(of_a_series)):
         raise InputError("--play and --targets go together, and their files decide the load and the faults")
-    accepted = _accepted(accept) if accept else []
-    subject = Subject(files, profiles, skipped, allowed)
+    accepted, only = _accepted(accept) if accept else [], split(only)
+    subject = Subject(files, profiles, skipped, allowed, rehearsals_in(playbook, ()) if playbook else rehearsals)
     traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
-    only = split(only)
-    refuse_inconceivable(list(subject.project.services), only)
+    refuse_inconceivable(list(subject.project.services), only, rehearsals)
+    if (backup or older) and not (traffic.journeys or openapi):
+        raise InputError("only a journey can judge a restore or an upgrade", hint="Give one with --journey.")
+    if dry:
+        _show_plan(subject, traffic, only, limits, as_json=as_json)
+        return
+    subject.leave_to_a_controller(out)
     if playbook and targets:
         _play_one(subject, playbook, targets, out, as_json=as_json)
-    if dry:
-        show.plan(subject, expected(subject.project, traffic), only, limits, as_json=as_json)
-        return
     directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
     result = Audit(
         project=subject.project.name,
         directory=str(directory),
         command=subject.command,
         load_options=_load_options(urls, openapi, locustfile, journeys),
+        rehearsal_options=_rehearsal_options(backup, older, surge),
         accepted=accepted,
+        pages=pages,
+        alert_within_s=alert_within_s,
         untested=[*(gap.as_untested(only) for gap in gaps), *_left_out(subject)],
     )
     make_directory(directory)
     play_series(subject, traffic, only, result, limits)
+    _finish(result, as_json=as_json, as_markdown=as_markdown)
+
+
+def _show_plan(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, *, as_json: bool) -> None:
+    with subject.older_release():
+        layout = replace(expected(subject.project, traffic), rehearsals=subject.rehearsals)
+    show.plan(subject, layout, only, limits, as_json=as_json)
+
+
+def _finish(result: Audit, *, as_json: bool, as_markdown: bool) -> None:
     show.result(result, results(beside_json=as_json or as_markdown))
     if as_json or as_markdown:
-        print((directory / (render.RESULT if as_json else render.SUMMARY)).read_text(encoding="utf-8").rstrip())
+        print(Path(result.directory, render.RESULT if as_json else render.SUMMARY).read_text(encoding="utf-8").rstrip())
     raise typer.Exit(result.exit_code)
 
 
@@ -143,6 +187,15 @@ def _load_options(urls: Urls, openapi: OpenApi, locustfile: Locustfile, journeys
     return shlex.join(f"--{name}={value}" for name, values in options.items() for value in values if value)
 
 
+def _rehearsal_options(backup: Path | None, older: str, surge: bool) -> dict[str, str]:
+    options = {
+        "restore": backup and f"--backup={backup}",
+        "upgrade": older and f"--from={older}",
+        "surge": surge and "--surge",
+    }
+    return {name: shlex.quote(str(option)) for name, option in options.items() if option}
+
+
 def _play_one(subject: Subject, playbook: str, targets: Path, out: Path, *, as_json: bool) -> None:
     find(playbook)
     with subject.environment(targets) as environment:
@@ -159,6 +212,17 @@ def _seconds(option: str, text: str, least: float, most: float) -> float:
     if not least <= value <= most:
         raise InputError(f"{option} must be between {least}s and {most}s")
     return value
+
+
+def _check_selector(pages: str) -> None:
+    try:
+        name = selector_of(pages).name if pages else ""
+    except ValueError as error:
+        raise InputError(f"--pages: {error}") from None
+    if "=" in name:
+        raise InputError(
+            f"--pages: '{name}' would be the name of an alert", hint=f"Put labels in braces: '{{{name}}}'."
+        )
 
 
 def _accepted(path: Path) -> list[str]:

@@ -1,10 +1,9 @@
-"""``blackstart explore`` on a user's system: from its options to the search's result."""
+"""Runs ``blackstart explore`` on a user's system: searches for a playbook that breaks it, and prints the result."""
 
 from __future__ import annotations
 
 import hashlib
 import os
-import re
 import secrets
 import shlex
 import tempfile
@@ -21,27 +20,29 @@ from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.claims import EXIT_CODES, Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
-from chaos.audit.environment import CopyEnvironment
-from chaos.audit.exploring import claims_of_controls, gaps_of_a_search, target_file_for
-from chaos.audit.gaps import Gap
 from chaos.audit.load.traffic import journeys_as_in
-from chaos.audit.runner import NamesNoCopy, targets_on
+from chaos.audit.planning.exploring import claims_of_controls, gaps_of_a_search, target_file_for
+from chaos.audit.planning.gaps import Gap
+from chaos.audit.playing.environment import CopyEnvironment
+from chaos.audit.playing.runner import NamesNoCopy, targets_on
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.options import TIMEOUT_S, Subject
 from chaos.commands.new_files import make_directory
 from chaos.commands.show import show_result
 from chaos.commands.terminal import console, results
+from chaos.engine.environment import Environment
 from chaos.engine.system import RunOptions
+from chaos.playbook.scenarios import is_scenario
+from chaos.search.page import PAGE, publish
 from chaos.search.player import Player
 from chaos.search.record import RECORD, Record, read_record
+from chaos.search.result import Violation
 from chaos.search.schedules import Playbooks
 from chaos.search.search import Search
-from chaos.systems.environment import Environment
-from chaos.systems.external import file
-from chaos.systems.external.environment import TargetFileEnvironment
-from reports.phrases import listed
+from chaos.systems import file
+from chaos.systems.environment import TargetFileEnvironment
+from reports.phrases import capitalised, listed
 
-SCENARIO = re.compile(rb"^explore: \d", re.MULTILINE)
 REPEATS_MIN = 4
 
 
@@ -68,9 +69,15 @@ class Request(NamedTuple):
         """By default, those beside the target file."""
         return list(self.files) or [self.targets.parent if self.targets else Path()]
 
+    def subject(self) -> Subject:
+        """The project. Does not return if the search has to run beside the engine."""
+        subject = Subject(self.compose_files(), self.profiles, self.skipped, self.allowed)
+        subject.leave_to_a_controller(self.resume or self.out, resumes=self.resume is not None)
+        return subject
+
 
 class Place(NamedTuple):
-    """Where a search plays."""
+    """The environment and the target file with which a search plays."""
 
     environment: Environment
     path: Path
@@ -96,6 +103,7 @@ def explore(request: Request) -> int:
         survives = [kind.action for kind in place.targets.explore.survives]
         where = f"the running system in {place.path}" if request.in_place else "a private copy"
         _say(f"seed {record.seed}: {listed(list(dict.fromkeys(survives)))} on {where}; results go to {directory}")
+        record.played_on = capitalised(where)
         stop: Stop | None = Stop("aborted", "the search could not go on")
         try:
             Search(player, playbooks, record, directory, _say).run(request.seconds, request.repeats)
@@ -107,7 +115,10 @@ def explore(request: Request) -> int:
             _say(f"the search ends: {error}")
         finally:
             record.conclude(survives, stop, place.known)
+            if record.violation is not None:
+                record.command = _command_for(record.violation, request, place)
             record.write(directory)
+        publish(record, directory)
         # Before the copy is removed, which an impatient user may interrupt.
         _show(record, request, place, directory, results(beside_json=request.as_json))
         if request.as_json:
@@ -121,7 +132,7 @@ def _say(text: str) -> None:
 
 def _refuse_contradictions(request: Request) -> None:
     for path in request.files:
-        if path.is_file() and SCENARIO.search(path.read_bytes()):
+        if path.is_file() and is_scenario(path.read_bytes()):
             hint = f"Play it with: blackstart explore --replay {shlex.quote(str(path))}"
             raise InputError(f"{path} is a scenario of the simulator, not a Compose file", hint=hint)
     of_a_copy = request.files or request.profiles or request.skipped or request.allowed
@@ -152,7 +163,7 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
         raise InputError(
             error.message, hint=f"{error.hint}\nOr, to break the running system itself: --in-place"
         ) from None
-    subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
+    subject = request.subject()
     assert targets.load is not None
     if not targets.load.journey:
         with subject.environment(path, request.values) as environment:
@@ -170,7 +181,7 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
 @contextmanager
 def _discovered(request: Request, directory: Path) -> Iterator[Place]:
     """A private copy, with a target file that is written for it unless the search has one."""
-    subject = Subject(request.compose_files(), request.profiles, request.skipped, request.allowed)
+    subject = request.subject()
     traffic, _ = subject.traffic(None, None, None, request.journeys, None, None)
     path = directory / "targets.yaml"
     with (
@@ -228,18 +239,21 @@ def _show(record: Record, request: Request, place: Place, directory: Path, out: 
     lines, violation, starts_afresh = list(record.lines()), record.violation, place.environment.starts_afresh
     if violation is not None:
         why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"
-        lines += violation.lines(_command_for(violation.playbook, request, place), why_not_shrunk)
+        lines += violation.lines(record.command, why_not_shrunk)
         if violation.played and request.repeats < REPEATS_MIN:
             lines.append("so few plays say little about how often it fails: play it again with --repeat 10")
-    if violation is None or (starts_afresh and not violation.is_finished):
+    if violation is None or violation.recurs is False or (starts_afresh and not violation.is_finished):
         lines.append(f"to go on, repeat the command with: --resume {shlex.quote(str(directory))}")
+    lines.append(f"the search's report: {directory / PAGE}")
     show_result(record.verdict, lines, out, wraps=False)
 
 
-def _command_for(playbook: str, request: Request, place: Place) -> str:
-    command = ["blackstart", "run", playbook, "--targets", str(place.path)]
+def _command_for(violation: Violation, request: Request, place: Place) -> str:
+    command = ["blackstart", "run", violation.playbook, "--targets", str(place.path)]
     options = {"set": request.values, "profile": request.profiles, "skip": request.skipped, "allow": request.allowed}
     if not request.in_place:
         command += [f"--compose={path}" for path in request.compose_files()]
     command += [f"--{name}={value}" for name, values in options.items() for value in values]
+    if violation.failed < violation.played:  # a single play may well pass
+        command.append(f"--repeat={REPEATS_MIN}")
     return shlex.join(command)

@@ -1,4 +1,7 @@
-"""The options that describe a private copy. Commands that only may use one import nothing else for it."""
+"""Declares the command-line options that describe a private copy of a Compose project, such as ``--skip``.
+
+Commands that only may use a private copy import nothing else for it.
+"""
 
 from __future__ import annotations
 

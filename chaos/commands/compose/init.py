@@ -1,4 +1,4 @@
-"""``blackstart init``: target files and playbooks for a Compose project or a Kubernetes namespace."""
+"""``blackstart init``: writes target files and playbooks for a Compose project or a Kubernetes namespace."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError
-from chaos.audit import scaffold
-from chaos.audit.startup import usual_recovery_s
+from chaos.audit.discovery.startup import usual_recovery_s
+from chaos.audit.planning import scaffold
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (

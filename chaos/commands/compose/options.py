@@ -1,4 +1,4 @@
-"""What ``audit`` and ``init`` share."""
+"""The options that ``audit`` and ``init`` share, and the Compose project that they describe."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import shlex
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, NamedTuple
@@ -18,18 +18,26 @@ from chaos.audit.copy import project
 from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.firewall import ALLOWANCES
 from chaos.audit.copy.paging import without_alertmanager
+from chaos.audit.copy.project import Project
 from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.copy.trimming import trimmed
-from chaos.audit.discovery import Discovery
-from chaos.audit.environment import CopyEnvironment
-from chaos.audit.gaps import Gap
-from chaos.audit.load.traffic import traffic_as_in, traffic_of
+from chaos.audit.discovery.survey import Discovery
+from chaos.audit.load.traffic import journeys_as_in, traffic_as_in, traffic_of
 from chaos.audit.model import Traffic
-from chaos.audit.runner import Runner, targets_on
+from chaos.audit.planning.gaps import Gap
+from chaos.audit.playing.environment import CopyEnvironment
+from chaos.audit.playing.runner import Runner, targets_on
+from chaos.audit.rehearsals.examining import on_older_release
+from chaos.audit.rehearsals.older import compose_files_of, with_shared_files
+from chaos.audit.rehearsals.request import NONE, Rehearsals
+from chaos.audit.vm.launcher import run_beside_the_engine
+from chaos.audit.vm.sharing import refuse_unshared
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
+from chaos.commands.new_files import make_directory
 from chaos.commands.terminal import console
 from chaos.engine.stop import StopRequest
+from chaos.machines.docker import engine
 from chaos.nemesis.lockout import refuse_if_locked
 
 TIMEOUT_S = 10.0
@@ -65,6 +73,8 @@ Recovery = Annotated[
 
 
 class Limits(NamedTuple):
+    """The limits of an audit: on the time of a request, of recovery and of the whole, and on its private copies."""
+
     timeout_s: float
     recovery_s: float | None
     budget_s: float
@@ -78,9 +88,17 @@ def split(values: Sequence[str] | None) -> list[str]:
 
 
 class Subject:
-    """The project that the options describe. Raises :class:`InputError` if it cannot be copied."""
+    """The Compose project that a command's options name, from which it makes private copies and their load.
 
-    def __init__(self, files: Files, profiles: Profiles, skipped: Skipped, allowed: Allowed) -> None:
+    Raises :class:`InputError` if the project cannot be copied.
+    """
+
+    def __init__(
+        self, files: Files, profiles: Profiles, skipped: Skipped, allowed: Allowed, rehearsals: Rehearsals = NONE
+    ) -> None:
+        self.rehearsals = rehearsals
+        self._files, self._profiles = files or [], split(profiles)
+        self._older: Project | None = None
         self.skipped, self.allowed = split(skipped), split(allowed)
         if unknown := set(self.allowed) - set(ALLOWANCES):
             raise InputError(f"--allow takes {', '.join(ALLOWANCES)}, not '{min(unknown)}'")
@@ -91,9 +109,12 @@ class Subject:
             self.project, alertmanagers = without_alertmanager(self.project)
             self.left_out += alertmanagers
         refuse_unsafe(self.project)
+        rehearsals.refuse_impossible(self.project.services, self.allowed)
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]
         self.command = shlex.join(["blackstart", "audit", *map(str, files or ()), *flags])
+        paths = [Path(path).absolute() for path in files or [Path()]]
+        self._options_of_run = [*(f"--compose={path}" for path in paths), *flags]
         self._said: dict[str, float] = {}
 
     def say(self, text: str) -> None:
@@ -121,15 +142,44 @@ class Subject:
             gaps.append(Gap("journeys", why, is_optional=True))
         return replace(traffic, follows_links=follows, generates=writes), gaps
 
-    def copy(self, stop: StopRequest) -> AbstractContextManager[Sandbox]:
-        return private_copy(self.project, self.allowed, self.say, stop)
+    def leave_to_a_controller(self, results: Path, *, resumes: bool = False) -> None:
+        """If the engine runs in a virtual machine, run the whole command there, and exit."""
+        if engine.is_beside_it():
+            refuse_unshared(self.project)
+        elif engine.is_in_a_vm():
+            if self.rehearsals.older:
+                raise InputError("an upgrade cannot be rehearsed with an engine in a virtual machine")
+            make_directory(results)
+            raise typer.Exit(run_beside_the_engine(self.project, results, self.say, resumes=resumes))
+
+    @contextmanager
+    def copy(self, stop: StopRequest) -> Iterator[Sandbox]:
+        has_backup = self.rehearsals.backup is not None
+        with private_copy(self.project, self.allowed, self.say, stop, has_backup=has_backup) as sandbox:
+            sandbox.options = self._options_of_run
+            if self._older is not None:
+                self.say(f"providing the release {self.rehearsals.older}")
+                sandbox.add_older(self._older)
+            yield sandbox
+
+    @contextmanager
+    def older_release(self) -> Iterator[None]:
+        """Within the block, copies also have the release that an upgrade begins with."""
+        if not self.rehearsals.older:
+            yield
+            return
+        with compose_files_of(self.rehearsals.older, self.project, self._files) as files:
+            loaded = project.load(files, self._profiles, self.skipped)
+            self._older, _ = trimmed(with_bound_volumes(with_shared_files(loaded, self.project)))
+            refuse_unsafe(self._older)
+            yield
 
     @contextmanager
     def _runner(self, directory: Path, timeout_s: float) -> Iterator[Runner]:
         refuse_if_locked()
         for left_out in self.left_out:
             self.say(left_out.why)
-        with signals_interrupt(), self.copy(StopRequest()) as sandbox:
+        with signals_interrupt(), self.older_release(), self.copy(StopRequest()) as sandbox:
             yield Runner(sandbox, directory, timeout_s)
 
     @contextmanager
@@ -138,14 +188,18 @@ class Subject:
         with self._runner(directory, timeout_s) as runner:
             discovery = Discovery(runner)
             discovery.run(traffic)
+            runner.layout.rehearsals = self.rehearsals
             yield runner, discovery
 
     @contextmanager
-    def environment(self, targets: Path, values: Sequence[str] = ()) -> Iterator[CopyEnvironment]:
+    def environment(
+        self, targets: Path, values: Sequence[str] = (), *, for_players: bool = False
+    ) -> Iterator[CopyEnvironment]:
         """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
         written = targets_on("copy", targets, values)
         load = written.load
         with tempfile.TemporaryDirectory() as scratch, self._runner(Path(scratch), TIMEOUT_S) as runner:
+            runner.sandbox.is_for_players = for_players
             if load is None or load.client:
                 Discovery(runner).identify()
             elif load.urls:
@@ -153,4 +207,11 @@ class Subject:
             else:  # an application may listen long before it answers
                 traffic, _ = self.traffic(None, None, None, None, generate=False, follow=False)
                 Discovery(runner).run(traffic)
-            yield CopyEnvironment(runner, targets)
+            if self._older is None or load is None or not load.journey:
+                yield CopyEnvironment(runner, targets)
+                return
+            # A journey that fails even on the working tree's own data would blame the upgrade for a changed API.
+            runner.layout.traffic = journeys_as_in(written, targets.parent, self.project)
+            runner.proven_journeys()
+            with on_older_release(runner) as older:
+                yield CopyEnvironment(older, targets)

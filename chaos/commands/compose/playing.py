@@ -1,30 +1,37 @@
-"""An audit from the start of its first copy to its report."""
+"""Runs a whole audit: starts its first private copy, plays the experiments, and writes the report."""
 
 from __future__ import annotations
 
+import os
+import re
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from blackstart._shared.processors import usable_cores
 from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
-from chaos.audit import gaps
-from chaos.audit.auditor import Auditor
 from chaos.audit.controls.baseline import FlawWithoutFault
-from chaos.audit.copies import Copies, available_bytes, copies_for, queue_of
-from chaos.audit.describing import describe
-from chaos.audit.discovery import BaselineFails, Discovery
+from chaos.audit.copy.resources import memory_bytes
+from chaos.audit.discovery.description import describe
+from chaos.audit.discovery.startup import RECOVERY_S, usual_recovery_s
+from chaos.audit.discovery.survey import BaselineFails, Discovery
+from chaos.audit.judging.findings import add_unclean_stops
 from chaos.audit.model import Traffic
-from chaos.audit.runner import Runner
-from chaos.audit.series import Experiment, refuse_unmatched, selected, series
-from chaos.audit.startup import RECOVERY_S, usual_recovery_s
-from chaos.audit.turns import Turns
+from chaos.audit.planning import gaps
+from chaos.audit.planning.series import Experiment, refuse_unmatched, selected, series
+from chaos.audit.playing.auditor import Auditor
+from chaos.audit.playing.copies import Copies, available_bytes, copies_for, queue_of
+from chaos.audit.playing.evidence import processors
+from chaos.audit.playing.runner import Runner
+from chaos.audit.playing.scheduler import Turns
 from chaos.commands.compose import show
 from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.terminal import console
 from reports.audit import render
 from reports.audit.result import Audit, Untested
+from reports.phrases import counted
 
 
 def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result: Audit, limits: Limits) -> None:
@@ -35,7 +42,9 @@ def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result:
         with subject.running(traffic, directory, limits.timeout_s) as (runner, discovery):
             describe(result, runner.layout, subject.project)
             result.controls = discovery.controls
-            result.untested += [gap.as_untested(only) for gap in discovery.gaps]
+            result.untested += [gap.as_untested(only) for gap in gaps.by_cause(discovery.gaps, result.accepted)]
+            if runner.layout.monitoring is not None:
+                runner.layout.monitoring = replace(runner.layout.monitoring, pages=result.pages)
             if limits.requires_alerts and runner.layout.monitoring is None:
                 why = "--require-alerts needs a Prometheus with alerting rules in the project, and a load"
                 result.untested.append(Untested("untested:required-alerts", why, blocks=True))
@@ -43,6 +52,7 @@ def play_series(subject: Subject, traffic: Traffic, only: Sequence[str], result:
             experiments = _experiments(runner, only, result)
             copies = limits.copies or _fitting_copies(subject, runner, discovery, len(experiments))
             _play(subject, runner, experiments, result, limits._replace(copies=copies), began + limits.budget_s)
+            add_unclean_stops(result, runner.unclean_stops())
         stop = None
     except (KeyboardInterrupt, Interrupted, Deviation) as error:
         stop = _stop_for(error, result)
@@ -69,6 +79,11 @@ def _stop_for(error: BaseException, result: Audit) -> Stop:
     if isinstance(error, BaselineFails) and error.run:
         result.run = error.run
         error.hint = f"{result.log}\nThe whole logs are in {result.directory}/{error.run}/nodes.".lstrip()
+    load, cores = os.getloadavg()[0], processors()
+    is_refusal = re.search(r"HTTP 4\d\d", error.message) is not None
+    if load >= cores and not is_refusal:
+        busy = f"this machine was busy, with a load average of {load:.1f} on {counted(cores, 'processor')}"
+        error.message = f"{error.message.rstrip('.')}; {busy}"
     return Stop("aborted", error.message)
 
 
@@ -86,7 +101,7 @@ def _fitting_copies(subject: Subject, runner: Runner, discovery: Discovery, expe
         return 1  # copies could meet in what they may reach
     free_cores = usable_cores()
     return copies_for(
-        experiments, discovery.baseline.cores, runner.sandbox.memory_bytes(), free_cores, available_bytes()
+        experiments, discovery.baseline.cores, memory_bytes(runner.sandbox), free_cores, available_bytes()
     )
 
 

@@ -1,19 +1,27 @@
-"""``--compose`` of ``plan`` and ``run``. The audit's machinery is imported only if a copy is started."""
+"""Starts a private copy of a Compose project for ``blackstart plan`` and ``run``, if they are given ``--compose``.
+
+The audit's machinery is imported only if a copy is started.
+"""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
-from chaos.playbook import find
-from chaos.systems.environment import Environment
+from chaos.engine.environment import Environment
+from chaos.playbook import Playbook, find, load
+
+if TYPE_CHECKING:
+    from chaos.audit.rehearsals.request import Rehearsals
 
 
 class PrivateCopy(NamedTuple):
-    """What ``--compose`` and its companions ask for."""
+    """The private copy that ``--compose`` and its companion options ask for."""
 
     targets: Path
     files: list[Path]
@@ -37,8 +45,36 @@ class PrivateCopy(NamedTuple):
             raise InputError("--compose needs --targets; --profile, --skip and --allow need both")
         return None
 
-    def started_for(self, playbook: str, values: Sequence[str]) -> AbstractContextManager[Environment]:
+    def started_for(
+        self, playbook: str, values: Sequence[str], out: Path | None = None
+    ) -> AbstractContextManager[Environment]:
+        """With ``out``, the directory of the results, the command may go on beside an engine in a virtual machine."""
         from chaos.commands.compose.options import Subject
 
-        find(playbook)  # before anything is built
-        return Subject(self.files, self.profiles, self.skipped, self.allowed).environment(self.targets, values)
+        for_players = may_be_drill(playbook, values)  # before anything is built
+        subject = Subject(self.files, self.profiles, self.skipped, self.allowed, rehearsals_in(playbook, values))
+        if out is not None and not for_players:  # their pages and their Compose file would be out of reach
+            subject.leave_to_a_controller(out)
+        return subject.environment(self.targets, values, for_players=for_players)
+
+
+def may_be_drill(playbook: str, values: Sequence[str]) -> bool:
+    """Raises :class:`InputError` for a playbook with mistakes."""
+    written = _read_ahead(playbook, values)
+    return written is None or written.is_drill
+
+
+def rehearsals_in(playbook: str, values: Sequence[str]) -> Rehearsals:
+    from chaos.audit.rehearsals.request import NONE, Rehearsals
+
+    written = _read_ahead(playbook, values)
+    return NONE if written is None else Rehearsals.of(written)
+
+
+def _read_ahead(playbook: str, values: Sequence[str]) -> Playbook | None:
+    """None for a pipe, which can be read only once."""
+    from chaos.audit.planning.playbooks import PROJECT_VARIABLE
+
+    if not find(playbook).is_file():
+        return None
+    return load(playbook, Variables(os.environ, {**settings(values), PROJECT_VARIABLE: "copy"}))[0]

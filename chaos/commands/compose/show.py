@@ -1,4 +1,4 @@
-"""An audit's plan, progress and result on the terminal."""
+"""Prints an audit's plan, progress and result on the terminal."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from chaos.audit.copies import Queue
 from chaos.audit.data.stores import kind_by_image
 from chaos.audit.load import entries
 from chaos.audit.model import Layout, Traffic
-from chaos.audit.playbooks import duration_s
-from chaos.audit.series import Experiment, selected, series, unmatched
+from chaos.audit.planning.playbooks import duration_s
+from chaos.audit.planning.series import Experiment, selected, series, unmatched
+from chaos.audit.playing.copies import Queue
 from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console
-from loadgen.custom.urls import routes_of
-from reports.audit import render
+from loadgen.urls import routes_of
+from reports.audit import notes, render
 from reports.audit.result import KINDS, Audit, Finding, ServiceInfo
 from reports.phrases import counted
 
@@ -131,7 +131,7 @@ def finding(found: Finding, out: Console) -> None:
 
 
 def result(audit: Audit, out: Console) -> None:
-    titles, rows = render.matrix(audit)
+    titles, rows = notes.matrix(audit)
     table = Table(box=None, padding=(0, 2, 0, 0), header_style="dim")
     for title in titles:
         table.add_column(Text(title), overflow="fold")
@@ -139,7 +139,7 @@ def result(audit: Audit, out: Console) -> None:
         table.add_row(*map(Text, row))
     if rows and 14 * len(titles) <= out.width:  # else it is readable only in the report
         out.print("", table)
-    for title, lines in render.notes(audit):
+    for title, lines in notes.notes(audit):
         _print(out, f"\n{title}", "bold")
         _print(out, textwrap.indent("\n".join(lines), "  "))
     for it in audit.findings:

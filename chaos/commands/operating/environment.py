@@ -1,4 +1,4 @@
-"""The environment of a run: a new cluster, a running cluster, or the system in a target file."""
+"""Chooses from a command's options where it plays: on a new cluster, a running one, or the system in a target file."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import typer
 
 from blackstart.errors import InputError
 from chaos.commands.deployer import GIVE_TARGETS, deployer
-from chaos.systems.environment import Environment
+from chaos.engine.environment import Environment
 
 TargetsOption = Annotated[
     Path | None,
@@ -38,7 +38,7 @@ def environment_of(
     refuse_contradictions(cluster, targets, runtime=runtime, **of_new_clusters, **flags or {})
     if targets is None:
         return deployer(GIVE_TARGETS).environment(runtime, cluster, flags or {})
-    from chaos.systems.external.environment import TargetFileEnvironment
+    from chaos.systems.environment import TargetFileEnvironment
 
     return TargetFileEnvironment(targets)
 

@@ -1,4 +1,4 @@
-"""``blackstart experiment``: an experiment of Chaos Toolkit, run by that tool's own library."""
+"""``blackstart experiment``: runs a Chaos Toolkit experiment with that tool's own library, and gives it a verdict."""
 
 from __future__ import annotations
 

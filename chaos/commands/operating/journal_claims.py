@@ -1,4 +1,4 @@
-"""The journal of a Chaos Toolkit experiment as claims. Pure.
+"""Derives claims and a verdict from the journal that a Chaos Toolkit experiment leaves. Pure.
 
 The journal's own status is ``completed`` even if every action failed, or the steady state was never met.
 """

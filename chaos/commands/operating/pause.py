@@ -1,4 +1,7 @@
-"""``blackstart pause`` and ``blackstart resume``."""
+"""``blackstart pause`` and ``resume``: hold a running game day before its next action, and let it go on.
+
+Meanwhile active faults end on time, and the load and the probes continue.
+"""
 
 from __future__ import annotations
 

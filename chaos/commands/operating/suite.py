@@ -1,4 +1,4 @@
-"""``blackstart suite``: several playbooks on one deployment, with one report; once, or on a schedule."""
+"""``blackstart suite``: runs several playbooks on one deployment, with one report; once, or on a schedule."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from chaos.commands.options import ForceOption
 from chaos.commands.run import play
 from chaos.commands.show import show_plan, show_verdict
 from chaos.commands.terminal import console, results
+from chaos.engine.environment import Environment
 from chaos.engine.hours import Hours
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.nemesis.lockout import LockedOut
 from chaos.planning.prepare import Prepared
 from chaos.playbook import find
-from chaos.systems.environment import Environment
 from reports.render.suite import SUMMARY, Played, exit_code, publish
 
 app = typer.Typer(add_completion=False)

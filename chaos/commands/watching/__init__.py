@@ -1,1 +1,1 @@
-"""Commands that watch: ``canaries``, ``alarms`` and ``dashboard``, and their options."""
+"""The monitoring commands: ``canaries`` probes endpoints, ``alarms`` tests alarm rules, ``dashboard`` shows a run."""

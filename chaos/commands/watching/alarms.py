@@ -1,4 +1,4 @@
-"""``blackstart alarms``: a rules file's own test cases, and the same rules for Prometheus."""
+"""``blackstart alarms``: runs the test cases in a file of alarm rules, and exports the rules to Prometheus."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from blackstart._shared.documents import source
 from blackstart._shared.documents.problems import DocumentError
 from blackstart._shared.documents.units import format_duration
 from blackstart.errors import ExitCode, InputError
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.metrics.cases import promtool_tests
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard as for_grafana

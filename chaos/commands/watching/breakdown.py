@@ -1,4 +1,7 @@
-"""``blackstart canaries --show RUN``: availability by service, table, zone, endpoint and operation, of every source."""
+"""``blackstart canaries --show RUN``: prints the availability that the canaries of every source have recorded.
+
+It is broken down by service, table, zone, endpoint and operation.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from rich.text import Text
 
 from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
-from canaries.series import COARSE_S, block_of
+from canaries.history.series import COARSE_S, block_of
 from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
 from chaos.commands.terminal import results
 from reports.phrases import percent

@@ -1,4 +1,4 @@
-"""``blackstart alarms budgets``: what is left of the error budgets of canaries."""
+"""``blackstart alarms budgets``: prints how much of each objective's error budget is left, and how fast it burns."""
 
 from __future__ import annotations
 

@@ -14,10 +14,13 @@ from typing import Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError, PlatformError
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.config import TABLE, Endpoint
-from canaries.cost import monthly_usd
+from canaries.dynamodb.cost import monthly_usd
+from canaries.dynamodb.policy import least_policy
 from canaries.fleet import CanaryFailed, CanaryFleet
+from canaries.history.overview import Overview
+from canaries.history.series import Series
 from canaries.monitor.canary_run import KEEP_BYTES, CanaryRun, Companion, MonitorTarget
 from canaries.monitor.endpoints import endpoints_watched, is_paid
 from canaries.monitor.lineage import continued, take_over_series
@@ -27,24 +30,21 @@ from canaries.monitor.reloading import Reloader
 from canaries.monitor.summary import summary
 from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile
-from canaries.overview import Overview
-from canaries.policy import least_policy
-from canaries.series import Series
-from canaries.services.orders import ServiceOrders
+from canaries.orders import ServiceOrders
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
 from chaos.commands.terminal import at_terminal, console
-from chaos.commands.watching.again import command_of
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.edits import Edition, Edits, active_faults
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.request import WatchRequest, wanted_by
+from chaos.commands.watching.restart_command import command_of
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.silence import ForOption, ReasonOption, SilenceOption, silence_by_hand
 from chaos.machines.claims import Use
-from loadgen.aws_credentials import KeyChain, NoCredentials
+from loadgen.dynamodb.aws_credentials import KeyChain, NoCredentials
 from loadgen.fleet import on_this_host
 from reports.phrases import named
 from reports.rundir.clock import boot_s
@@ -174,7 +174,7 @@ def allowed_writers(wanted: WatchRequest, *, out: Path, allowed: bool) -> Writer
 
 
 class Reporting(NamedTuple):
-    """Where the canaries' results go."""
+    """The destinations of the canaries' results: a directory, receivers of notifications, and a socket for metrics."""
 
     out: Path
     receivers: NotifyFile | None

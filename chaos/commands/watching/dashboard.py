@@ -16,6 +16,7 @@ import typer
 
 from blackstart.errors import InputError, PlatformError
 from canaries.dashboard.source import ShownRun
+from chaos.commands.options import PublicUrlOption
 from chaos.commands.terminal import console
 from chaos.machines.state_dir import home, write_private
 
@@ -34,21 +35,25 @@ def dashboard(
     allow_abort: Annotated[
         bool, typer.Option("--allow-abort", help="Print a second URL, whose page can abort the game day it shows.")
     ] = False,
+    public_url: PublicUrlOption = "",
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object with the URL on stdout.")] = False,
 ) -> None:
     """Show a game day, or canaries, live in a browser: zones, faults, availability, alarms, budgets."""
-    from canaries.dashboard.server import server
+    from canaries.dashboard.access import Access
+    from canaries.dashboard.server import Site, server_of
 
     if run != LATEST and cluster is not None:
         raise InputError("give a run or --cluster, not both")
     named = None if run == LATEST else existing(Path(run))
     listener = bound(port)
     token = kept_token()
-    url = f"http://127.0.0.1:{listener.getsockname()[1]}/?token={token}"
+    base = public_url or f"http://127.0.0.1:{listener.getsockname()[1]}"
+    url = f"{base}/?token={token}"
     # A separate token: the stored one is given to wall displays and Prometheus, and must stay read-only.
     abort_token = secrets.token_urlsafe(24) if allow_abort else None
     ready = partial(announce, url, abort_token, named or runs, as_json)
-    page = server(ShownRun(runs, named, cluster), token, ready, abort_token)
+    access = Access(token, abort_token, public_url=public_url)
+    page = server_of([Site("", ShownRun(runs, named, cluster), access)], ready)
     # The server re-raises the signal that stopped it; SIGTERM is a normal exit.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt):

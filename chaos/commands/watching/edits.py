@@ -1,4 +1,4 @@
-"""What ``blackstart canaries`` makes of its files at the start, and of each edit of its watch file."""
+"""Reads the files of ``blackstart canaries`` at the start, and applies each later edit of its watch file."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from blackstart.errors import BlackstartError, InputError
-from canaries.alarms import rules_for
+from canaries.alarms.evaluation import rules_for
 from canaries.monitor.canary_run import CanaryRun, MonitorTarget
 from canaries.monitor.endpoints import plan_of
 from canaries.monitor.local_fleet import LocalFleet
@@ -30,7 +30,7 @@ REMOVAL_S = 30.0
 
 
 class Edition(NamedTuple):
-    """One reading of the watch file."""
+    """One version of the watch file, as it was read, with the writers and the watchlist that follow from it."""
 
     wanted: WatchRequest
     writers: Writers
@@ -38,7 +38,10 @@ class Edition(NamedTuple):
 
 
 class Edits:
-    """``read`` gives what is wanted now, and ``writers_of`` raises if that writes what the flags do not allow."""
+    """Reloads the watch file, and applies its edits to the running canaries.
+
+    ``read`` gives what is wanted now, and ``writers_of`` raises if that writes what the flags do not allow.
+    """
 
     def __init__(
         self,
@@ -126,7 +129,7 @@ def active_faults(targets: Path) -> Sequence[str]:
     """The names of the faults that this user has injected into a target file's system."""
     # Only here, since these load the clients of Docker and SSH.
     from chaos.nemesis.journal import Journal
-    from chaos.systems.external.locks import records
+    from chaos.systems.locks import records
 
     try:
         return [entry.name for record in records(targets) for entry in Journal(record.directory).entries()]

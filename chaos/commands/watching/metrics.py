@@ -1,4 +1,4 @@
-"""``blackstart canaries --metrics PORT``: canary metrics for Prometheus."""
+"""``blackstart canaries --metrics PORT``: serves the canaries' metrics for Prometheus to scrape."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart canaries --notify FILE``: alarm notifications, and ``--test``."""
+"""``blackstart canaries --notify FILE``: sends alarms to the file's receivers, or with ``--test`` one test alarm."""
 
 from __future__ import annotations
 
@@ -75,7 +75,8 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
     # The name of the first start: receivers route by it, and open episodes have it in their ids.
     watched = canary_run.watched.plan.extra.get("watched", canary_run.watched.name)
     notifier = Notifier(file, watched, look_back_s, partial(report, canary_run), store=store)
-    notifier.resume(canary_run.remembered("fault", "alarm", "notify"))
+    for event in notifier.resume(canary_run.remembered("fault", "alarm", "notify")):
+        canary_run.restore_clearing(event)
     canary_run.firing.update(notifier.firing)
     canary_run.listener = notifier
     notifier.start()

@@ -1,4 +1,4 @@
-"""``blackstart run --notify FILE``: game day notifications, and ``--silence`` for the expected alarms."""
+"""``blackstart run --notify FILE``: tells the file's receivers of a game day; ``--silence`` mutes expected alarms."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.commands.watching.notify import sentence
 from chaos.planning.prepare import Prepared
 from reports.alerts.selector import is_of_canaries
+from reports.drill import secrecy
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""
@@ -35,7 +36,8 @@ class Receivers:
         self._prepared = prepared
         self._out = out
         self._watched = f"game day {secrets.token_hex(3)}"
-        self._notifier = Notifier(file, self._watched, 0.0, self._report, game_day=prepared.name)
+        self._name = secrecy.NAME if prepared.playbook.is_hidden else prepared.name
+        self._notifier = Notifier(file, self._watched, 0.0, self._report, game_day=self._name)
         self._silences: list[Silence] = []
         self._behind: set[str] = set()
         """Receivers that may have missed an alarm's clearing."""
@@ -66,7 +68,7 @@ class Receivers:
         alarms = [promise.name for promise in playbook.expect.alarms if is_of_canaries(promise.name)]
         for receiver in self._alertmanagers:
             for alarm in alarms:
-                self._silences.append(silence(receiver, alarm, self._watched, self._prepared.name, seconds))
+                self._silences.append(silence(receiver, alarm, self._watched, self._name, seconds))
             which = f"{', '.join(alarms)} of {self._watched}, for {seconds / 60:.0f} minutes at most"
             self._say(f"{receiver.name} silences {which if alarms else 'nothing: the playbook expects no alarm'}")
         if self._unsilenced:

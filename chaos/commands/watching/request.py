@@ -1,4 +1,4 @@
-"""What ``blackstart canaries`` is asked to watch, from its options and its watch file."""
+"""Merges the options and the watch file of ``blackstart canaries`` into the endpoints to watch and the settings."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import msgspec
 from pydantic import ValidationError, model_validator
 
 from blackstart.errors import InputError
-from canaries.availability import overdue_after
+from canaries.alarms.availability import overdue_after
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.monitor.endpoints import parse_endpoints
 from canaries.monitor.watchlist import Watchlist
-from canaries.plan import ALL_OPERATIONS
-from canaries.services.orders import Service
+from canaries.orders import Service
 from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import WatchedEndpoint
 from canaries.watch.file import KIND, SecondSource, WatchFile, load
@@ -30,7 +30,8 @@ class EndpointCanarySpec(CanarySpec):
     def window_of_some_rounds(self) -> EndpointCanarySpec:
         """Validate that an alarm window spans at least two probe intervals. Overrides the rule for zones."""
         if self.window < 2 * self.interval * (1 - 1e-9):
-            raise ValueError("a window holds at least two intervals, or some would be without a request")
+            remedy = f"set 'window' to {2 * self.interval:g}s or more, here or in the watch file"
+            raise ValueError(f"a window holds at least two intervals, or some would be without a request; {remedy}")
         return self
 
 

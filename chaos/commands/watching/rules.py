@@ -1,4 +1,4 @@
-"""``blackstart canaries --rules FILE``: alarms by the user's own rules."""
+"""``blackstart canaries --rules FILE``: loads the user's own alarm rules, and refuses those that can never fire."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import typer
 from blackstart._shared.documents.problems import DocumentError
 from blackstart._shared.documents.tree import Document
 from blackstart.errors import InputError
-from canaries.alarms import Rule
+from canaries.alarms.evaluation import Rule
 from canaries.config import Endpoint
 from canaries.rules.applied import applied, unknown_zones
 from canaries.rules.feasibility import ProbeSchedule, never_firing

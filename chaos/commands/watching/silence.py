@@ -11,7 +11,7 @@ import typer
 from blackstart._shared.documents.problems import suggest
 from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
-from canaries.catalog import read_catalog
+from canaries.history.catalog import read_catalog
 from canaries.monitor.silences import read_silences, set_silence
 from canaries.watch.maintenance import DURATION_MAX_S, is_chosen
 from reports.phrases import moment, shortened

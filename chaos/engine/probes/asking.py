@@ -15,6 +15,7 @@ from typing import NamedTuple
 from blackstart._shared.web.bodies import BODY_BYTES_MAX, body_objection, output_objection
 from blackstart._shared.web.client import exchange
 from blackstart._shared.web.network import connect_tcp
+from blackstart._shared.web.tls_settings import tls_of
 from blackstart.errors import PlatformError
 from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import ADDRESS, Question
@@ -108,7 +109,15 @@ def _http_objection(question: Question, who: ProbeTarget) -> str:
     if question.authorization_file:
         headers["Authorization"] = Path(question.authorization_file).expanduser().read_text()
     wanted = range(200, 300) if question.status is None else [question.status]
-    with exchange(url, timeout_s=question.timeout_s, headers=headers, connect=who.connect) as response:
+    tls = tls_of(question.tls)
+    with exchange(
+        url,
+        timeout_s=question.timeout_s,
+        headers=headers,
+        connect=who.connect,
+        tls=tls.context() if url.startswith("https:") else None,
+        server_name=tls.server_name,
+    ) as response:
         if response.status not in wanted:
             return f"HTTP {response.status}"
         return body_objection(question.body, response, question.timeout_s)

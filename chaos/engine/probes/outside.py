@@ -1,4 +1,4 @@
-"""The probes of a playbook that leave the process: HTTP, TCP, commands and PromQL."""
+"""Runs a playbook's external steady-state probes: HTTP requests, TCP connections, commands and PromQL queries."""
 
 from __future__ import annotations
 

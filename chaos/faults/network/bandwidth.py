@@ -1,4 +1,7 @@
-"""Bandwidth limit. Verified by how long a connection from the target waits behind a burst of known size."""
+"""The ``bandwidth`` fault: limits the rate at which a target can send.
+
+Verified by how long a connection from the target waits behind a burst of known size.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Partitions as pure functions from nodes to the links that are cut.
+"""Computes which links between nodes a network partition cuts. Pure.
 
 As in Jepsen, a partition is a grudge; here it is the set of ordered address pairs ``(sender, receiver)`` that are
 cut, so that a one-way cut is a pair listed once.

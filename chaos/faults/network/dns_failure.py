@@ -1,4 +1,7 @@
-"""DNS that fails, on loopback too: Docker's and systemd's resolvers listen there."""
+"""The ``dns-failure`` fault: makes a target's DNS lookups time out or be refused.
+
+It acts on loopback too: Docker's and systemd's resolvers listen there.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Faults on the requests that a target serves (:mod:`chaos.machines.agent.targetops.interception`)."""
+"""The base class of faults that intercept the requests to a target, to fail or delay them or lose their responses.
+
+The agent's side is :mod:`chaos.machines.agent.targetops.interception`.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,8 @@ from chaos.machines.linux import Victim
 
 
 class RequestOptions(Between):
+    """The options that choose the requests which a fault affects."""
+
     port: int | None = Field(default=None, ge=1, le=65535, description="only this port of the targets")
     percent: float = Field(default=100, gt=0, le=100, description="of the requests")
 

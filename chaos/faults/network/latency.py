@@ -1,4 +1,7 @@
-"""Latency and jitter. Verified by timing a connection from the target."""
+"""The ``latency`` fault: adds delay and jitter to a target's outgoing packets.
+
+Verified by timing a connection from the target.
+"""
 
 from __future__ import annotations
 

@@ -18,6 +18,8 @@ UNWITNESSED = Effect("not-confirmed", "none of its peers answered before the fau
 
 
 class Between(Strict):
+    """The options of a fault on the links between its targets and their peers."""
+
     peers: Selectors | None = Field(default=None, description="the other side; all peers by default")
 
 

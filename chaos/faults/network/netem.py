@@ -1,4 +1,6 @@
-"""Faults that use netem where they can (:mod:`chaos.machines.agent.targetops.netem`).
+"""The base class of network faults that use netem, Linux's network emulator, where they can.
+
+The agent's side is :mod:`chaos.machines.agent.targetops.netem`.
 
 nftables sends packets to its queue, so peers, spared connections and the lease work as in the other network faults.
 """

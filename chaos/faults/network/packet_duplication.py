@@ -1,4 +1,7 @@
-"""Duplicated packets. Verification counts the copies as they leave, not the decisions to make them."""
+"""The ``packet-duplication`` fault: sends a share of a target's packets twice.
+
+Verification counts the copies as they leave, not the decisions to make them.
+"""
 
 from __future__ import annotations
 

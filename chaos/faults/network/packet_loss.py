@@ -1,4 +1,7 @@
-"""Packet loss, on the way in: a drop on the way out is reported to the sender's TCP, which tries again at once."""
+"""The ``packet-loss`` fault: drops a share of the packets that arrive at a target.
+
+They are dropped on the way in: a drop on the way out is reported to the sender's TCP, which tries again at once.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Faults whose packets wait in a queue of the kernel until a program of the agent decides on them. IPv4 only."""
+"""The base class of network faults that hold packets in a kernel queue until the agent decides on them. IPv4 only."""
 
 from __future__ import annotations
 

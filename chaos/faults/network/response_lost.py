@@ -1,4 +1,7 @@
-"""Lost responses: the work is done, and the caller cannot know. This is what makes a retry do it twice."""
+"""The ``response-lost`` fault: a target carries out requests, but its responses are dropped.
+
+The caller cannot know that the work is done. This is what makes a retry do it twice.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Clock drift. Verified by the growth of the target's clock offset between two readings."""
+"""The ``clock-drift`` fault: makes a target's wall clock run fast or slow.
+
+Verified by the growth of the target's clock offset between two readings.
+"""
 
 from __future__ import annotations
 

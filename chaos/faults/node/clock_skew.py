@@ -1,4 +1,4 @@
-"""A clock jump. Verified by reading the target's clock."""
+"""The ``clock-skew`` fault: makes a target's wall clock jump. Verified by reading that clock."""
 
 from __future__ import annotations
 

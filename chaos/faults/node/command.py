@@ -1,4 +1,7 @@
-"""A command of the system's own, such as a step-down or a change of members, with its undo and its confirmation."""
+"""The ``command`` fault: runs a command of the system's own on each target, with its undo and its confirmation.
+
+Examples are a leader's step-down and a change of members.
+"""
 
 from __future__ import annotations
 
@@ -107,10 +110,14 @@ def _failure(machine: Machine, node: str, argv: Sequence[str], timeout_s: float)
     return f"{argv[0]} ended with {code}: {said[-SHOWN_CHARACTERS:]}".removesuffix(": ")
 
 
-def undo_command(machine: Machine, node: str, argv: Sequence[str], timeout_s: float) -> None:
+def undo_command(machine: Machine, node: str, argv: Sequence[str], timeout_s: float) -> Effect | None:
     """Undo step. A failure keeps the fault in the journal, so that it is tried again."""
+    if machine.is_gone(node):
+        advice = "run it yourself if the change has outlasted the container"
+        return Effect("confirmed", f"its undo was not run, because the container of {node} was removed: {advice}")
     if failure := _failure(machine, node, argv, timeout_s):
         raise PlatformError(f"{node}: {failure}")
+    return None
 
 
 OPERATIONS["undo_command"] = undo_command

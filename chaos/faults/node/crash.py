@@ -1,4 +1,7 @@
-"""Crash: SIGKILL. Unlike in a power-off, the kernel keeps unsynced writes and closes the connections."""
+"""The ``crash`` fault: kills a target's processes with SIGKILL, and later starts them again.
+
+Unlike in a power-off, the kernel keeps unsynced writes and closes the connections.
+"""
 
 from __future__ import annotations
 

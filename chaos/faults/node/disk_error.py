@@ -1,4 +1,4 @@
-"""A disk that fails with EIO.
+"""The ``disk-error`` fault: makes operations on a target's disk fail with an I/O error (EIO).
 
 For ``writes`` the file system is shut down. For ``syncs`` the loop device below it shrinks to one block: the page cache
 still accepts writes, and only writing them back fails.

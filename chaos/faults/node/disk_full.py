@@ -34,7 +34,10 @@ class DiskFull(Fault[DiskFullOptions, Disk]):
     ends_process = True
 
     def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
-        return machine.fill(lease, spec.targets, int(self.options.left_mib * MIB))
+        change = machine.fill(lease, spec.targets, int(self.options.left_mib * MIB))
+        if spec.may_be_repaired:  # or the little that a restart frees would pass for a repair
+            return change
+        return Change(change.apply, change.undo)
 
     def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:
         def effect(free: int | None) -> Effect:

@@ -1,4 +1,4 @@
-"""The base of faults that keep their targets down."""
+"""The base class of faults that take their target nodes down and keep them so, such as a crash or a power-off."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Pause. The kernel goes on: it accepts connections and acknowledges data for a program that does nothing."""
+"""The ``pause`` fault: freezes a target's processes, and later lets them continue.
+
+The kernel goes on: it accepts connections and acknowledges data for a program that does nothing.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +20,24 @@ class Pause(Kind[NoOptions]):
     occupies = "process"
 
     def undo(self, victim: Victim) -> list[Step]:
-        if victim.cgroup is None:
+        if _uses_signals(victim):
             return [step("signal_family", process=victim.process, name="SIGCONT")]
         return [step("thaw", cgroups=[victim.cgroup])]
 
     def inject(self, victim: Victim) -> None:
-        if victim.cgroup is None:
+        if _uses_signals(victim):
             victim.host.call("signal_family", process=victim.process, name="SIGSTOP")
         else:
             victim.host.call("freeze", cgroups=[victim.cgroup])
 
     def verify(self, victim: Victim) -> Effect:
-        if victim.cgroup is None:
+        if _uses_signals(victim):
             still = victim.host.call("is_stopped", process=victim.process)
         else:
             still = victim.host.call("is_frozen", cgroup=victim.cgroup)
         return Effect.of(still, "all its processes stand still" if still else "it runs")
+
+
+def _uses_signals(victim: Victim) -> bool:
+    """A process in a frozen control group of version 1 cannot even be killed, so nobody could restart it."""
+    return victim.cgroup is None or victim.may_be_repaired

@@ -1,4 +1,4 @@
-"""Restart: a graceful shutdown, as for maintenance."""
+"""The ``restart`` fault: shuts a target down gracefully, as for maintenance, and later starts it again."""
 
 from __future__ import annotations
 

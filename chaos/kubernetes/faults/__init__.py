@@ -1,1 +1,1 @@
-"""The faults that need nothing but the API."""
+"""Faults that need only the Kubernetes API, and no agent: deleting or evicting a pod, and cordoning a node."""

@@ -1,4 +1,7 @@
-"""Cordon. It affects everybody who uses the cluster, so a pod there holds the undo."""
+"""The fault that cordons a Kubernetes node, so that no new pod is scheduled on it.
+
+It affects everybody who uses the cluster, so a pod there holds the undo.
+"""
 
 from __future__ import annotations
 

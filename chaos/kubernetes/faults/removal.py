@@ -1,4 +1,7 @@
-"""Pods that are deleted or evicted. Their workload replaces them at once; ``for`` is how long they count as down."""
+"""The ``pod-delete`` and ``pod-evict`` faults, which remove a target's pod through the Kubernetes API.
+
+Its workload replaces it at once; ``for`` is how long it counts as down.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +31,8 @@ class RemovalOptions(Strict):
 
 
 class Removal(Fault[RemovalOptions, Pods]):
+    """The base of faults that remove pods through the Kubernetes API."""
+
     takes = RemovalOptions
     undone = "wait for the workloads to replace the pods"
     requires = (Pods,)

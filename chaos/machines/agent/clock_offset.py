@@ -1,4 +1,4 @@
-"""How far another machine's boot clock is from the controller's, and how well that is known."""
+"""Measures the offset of another machine's boot clock from the controller's, and the uncertainty of that offset."""
 
 from __future__ import annotations
 

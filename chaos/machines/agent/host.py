@@ -134,3 +134,10 @@ def connect_unix(path: Path) -> socket.socket:
 def is_root() -> bool:
     """Whether privileged operations can be done in this process. ``BLACKSTART_HELPER=1`` says no, for tests."""
     return os.geteuid() == 0 and os.environ.get("BLACKSTART_HELPER") != "1"
+
+
+def for_agent(path: str) -> str:
+    """A path of the host as the privileged agent sees it, which without root runs in a container."""
+    if is_root() or not path:
+        return path
+    return f"/proc/{os.getpid()}/root{path}"

@@ -35,6 +35,7 @@ EXT4_IOC_SHUTDOWN = 0x8004587D
 EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 EXT4_ROOT_INO = 2
 HOSTS_OWN = rb"\S+ /(|boot|etc|home|opt|root|tmp|usr|var|var/log|var/lib|var/lib/docker|var/lib/docker/volumes) "
+MKFS = ("mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", "-J", "size=8")
 LOOP_CTL_GET_FREE = 0x4C82
 LOOP_CONFIGURE = 0x4C0A
 LOOP_CLR_FD = 0x4C01
@@ -49,7 +50,7 @@ OPS: dict[str, Callable[..., Any]] = {}
 
 
 class OpFailed(Exception):
-    """The operation could not be done; the text says why."""
+    """Raised if a privileged operation on a host could not be done; the text says why."""
 
 
 def op(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -103,13 +104,10 @@ def make_disks(disks: Sequence[dict[str, Any]]) -> dict[str, str]:
 
     def make(disk: dict[str, Any]) -> tuple[str, str]:
         image, (uid, gid) = str(disk["image"]), disk["owner"]
-        descriptor = os.open(image, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-        try:
-            os.truncate(descriptor, disk["size"])
-        finally:
-            os.close(descriptor)
+        with open(os.open(image, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "wb") as file:
+            file.truncate(disk["size"])
         extended = f"root_owner={uid}:{gid},lazy_itable_init=1,lazy_journal_init=1"
-        command(["mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", "-J", "size=8", "-E", extended, image])
+        command([*MKFS, "-E", extended, image])
         return image, attach_loop(image)
 
     return dict(each(make, disks))
@@ -159,7 +157,9 @@ def loops(directory: str) -> dict[str, str]:
     for path in Path("/sys/block").glob("loop*/loop/backing_file"):
         with contextlib.suppress(OSError):
             image = path.read_text().rstrip("\n").removesuffix(" (deleted)")
-            if Path(image).is_relative_to(directory):
+            # Once the container that attached it is gone, only the end of its path is shown: /.../ID/disks/0.img.
+            is_cut_off = image.count("/") > 3 and directory.endswith(os.path.dirname(image))
+            if is_cut_off or Path(image).is_relative_to(directory):
                 found[image] = f"/dev/{path.parts[3]}"
     return found
 
@@ -235,18 +235,6 @@ def drop_cache(paths: Sequence[str]) -> None:
             os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
         finally:
             os.close(descriptor)
-
-
-@op
-def list_files(directory: str) -> dict[str, int]:
-    """The regular files at and below a directory, by their path below it, and their sizes."""
-    found = {}
-    for path, _, names in os.walk(directory):
-        for name in names:
-            file = os.path.join(path, name)
-            with contextlib.suppress(FileNotFoundError):
-                found[os.path.relpath(file, directory)] = os.lstat(file).st_size
-    return found
 
 
 @op
@@ -364,6 +352,9 @@ def is_frozen(cgroup: str) -> bool:
         return False
 
 
+FREEZE_AGAIN_S, THAWED_S = 1.0, 0.01
+
+
 @op
 def freeze(cgroups: Sequence[str], timeout_s: float = 5.0) -> list[float]:
     """Freeze the cgroups; return the boot time at which each was seen frozen. On a timeout all are thawed again."""
@@ -374,10 +365,16 @@ def freeze(cgroups: Sequence[str], timeout_s: float = 5.0) -> list[float]:
     deadline = boot_clock() + timeout_s
     times = []
     for cgroup in cgroups:
+        again_at = boot_clock() + FREEZE_AGAIN_S
         while not is_frozen(cgroup):
             if boot_clock() > deadline:
                 thaw(cgroups)
                 raise OpFailed(f"{cgroup} was not frozen after {timeout_s:g} s")
+            if boot_clock() > again_at:  # in cgroup v1, a process that joins at that instant can hold it up for good
+                set_frozen(cgroup, False)
+                time.sleep(THAWED_S)
+                set_frozen(cgroup, True)
+                again_at = boot_clock() + FREEZE_AGAIN_S
             time.sleep(0.0005)
         times.append(boot_clock())
     return times

@@ -25,7 +25,7 @@ def offset_of(host: Host) -> Measurement:
 
 
 class Mirror:
-    """The directory ``here`` and its copy, which has the same path below ``root`` on ``host``."""
+    """Synchronizes the directory ``here`` with its remote copy, which has the same path below ``root`` on ``host``."""
 
     def __init__(self, host: Host, root: str, here: Path) -> None:
         self.here = here

@@ -1,4 +1,6 @@
-"""The program of our privileged container on each engine. Standard library only.
+"""Serves privileged operations from a container of ours on each Docker engine of a multi-machine cluster.
+
+It uses only the standard library.
 
 It serves the host operations, and those below, which a controller on the same machine does without. It is also the
 machine's own reaper (:mod:`chaos.machines.agent.targetops.agent`), for faults whose controller has lost its way here.

@@ -1,4 +1,7 @@
-"""What ``/proc`` says of a process: readable by anyone, so no privilege is needed to watch nodes."""
+"""Reads a process's start time, arguments, memory and control group from ``/proc``.
+
+Anyone can read these, so no privilege is needed to watch nodes.
+"""
 
 from __future__ import annotations
 

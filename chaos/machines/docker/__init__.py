@@ -1,1 +1,1 @@
-"""Containers that the user has started on this machine's Docker engine."""
+"""Controls, and injects faults into, the containers that the user has started on this machine's Docker engine."""

@@ -1,9 +1,10 @@
-"""The user's containers, through the API of the Docker engine alone."""
+"""Inspects and controls the user's containers as the nodes of a game day, through the Docker engine's API alone."""
 
 from __future__ import annotations
 
 import contextlib
 import tarfile
+import threading
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
@@ -19,7 +20,7 @@ from blackstart.machine import POLL_S, HealthCheck, Machine, MachineNode
 from chaos.machines.agent import processes
 from chaos.machines.agent.processes import Process
 from chaos.machines.agent.targetops.inside import pids
-from chaos.machines.docker import engine, own_disk
+from chaos.machines.docker import engine, own_disk, replicas
 from chaos.machines.docker.commands import begin_command
 from chaos.machines.docker.engine import STOPPED_TIMEOUT_S
 from chaos.machines.docker.health import OnDemandCheck, health_of
@@ -88,13 +89,20 @@ def _holder_of(device: str) -> str:
 
 
 class Containers(Machine):
-    """A machine whose nodes are a target file's Docker containers. A removed one counts as permanently down."""
+    """A machine whose nodes are a target file's Docker containers.
+
+    A node of a Compose project is a replica of its service, and moves to the container that replaces its own. Any other
+    whose container is removed counts as permanently down.
+    """
 
     name = "containers"
 
     def __init__(self, record: TargetRecord, api: Any) -> None:
         super().__init__(record.id, record.members, record.directory)
+        self._record = record
         self._directory = record.directory
+        self._follows_replacements = True
+        self._following = threading.Lock()
         self.api = api
         self._known: dict[str, Process] = {}
         self._seen: dict[str, Inspected] = {}
@@ -103,10 +111,37 @@ class Containers(Machine):
         self._executing: dict[tuple[str, ...], Future[tuple[int, str]]] = {}
 
     def inspect(self, node: str) -> Inspected | None:
-        """Docker's description of a node's container; None if the container is gone."""
+        """Docker's description of a node's container; None if the container is gone, and none has replaced it."""
+        return self._inspect_own(node) or self._follow_replacement(node)
+
+    def _inspect_own(self, node: str) -> Inspected | None:
         with self._container(node, "inspected") as container:
             return dict(self.api.inspect_container(container))
         return None  # type: ignore[unreachable]
+
+    def _follow_replacement(self, node: str) -> Inspected | None:
+        if not self._follows_replacements or replicas.replica_of(self.nodes[node]) is None:
+            return None
+        with self._following:
+            others = [member for name, member in self.nodes.items() if name != node]
+            found = replicas.successor(self.nodes[node], others, self.all_running())
+            if found is not None and found["Id"] != self.nodes[node].container:
+                self._move(node, found["Id"])
+        return self._inspect_own(node)
+
+    def _move(self, node: str, container: str) -> None:
+        with contextlib.suppress(docker.errors.NotFound):  # it has been replaced in turn
+            found = self.api.inspect_container(container)
+            device, _ = disk_of(self.api, found, self.nodes[node])
+            self._nodes[node] = replace(self.nodes[node], container=container, device=device)
+            self._on_demand.pop(node, None)
+
+    def instance(self, node: str) -> str:
+        self.process(node)  # which notices a replacement
+        return self.nodes[node].container
+
+    def is_gone(self, node: str) -> bool:
+        return self.inspect(node) is None
 
     def all_running(self) -> list[Inspected]:
         """Inspect every running container, target or not. Cached: a container's shared resources cannot change."""
@@ -134,7 +169,8 @@ class Containers(Machine):
             return None
         # The engine may give out other addresses at each start.
         self._networks[node] = networks_of(found)
-        self._nodes[node] = replace(self.nodes[node], address=next(iter(self._networks[node].values()), ""))
+        with self._following:
+            self._nodes[node] = replace(self.nodes[node], address=next(iter(self._networks[node].values()), ""))
         self._known[node] = Process(found["State"]["Pid"], started)
         return self._known[node]
 
@@ -242,10 +278,11 @@ class Containers(Machine):
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
         """Run a command in a node's container. A hung one is awaited again, not rerun: Docker cannot kill it."""
-        key = (node, *argv)
+        container = self.instance(node)
+        key = (container, *argv)
         result = self._executing.get(key)
         if result is None or result.done():
-            result = self._executing[key] = begin_command(self.api, self.nodes[node].container, argv)
+            result = self._executing[key] = begin_command(self.api, container, argv)
         return result.result(timeout_s)
 
     def empty_file(self, node: str, file: str) -> None:
@@ -262,7 +299,7 @@ class Containers(Machine):
         return self._log(node, since_wall_s, timestamps=True)
 
     def _log(self, node: str, since_wall_s: float, *, timestamps: bool) -> bytes:
-        container = self.nodes[node].container
+        container = self.instance(node)
         try:
             return bytes(self.api.logs(container, since=int(since_wall_s), tail=LOG_LINES, timestamps=timestamps))
         except docker.errors.APIError:  # gone, or its logging driver cannot be read

@@ -8,6 +8,8 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import socket
+import struct
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -29,7 +31,12 @@ TIMEOUT_S = 180
 ASK_TIMEOUT_S = 10
 STOPPED_TIMEOUT_S = 20.0
 DEFAULT_SOCKET = "/var/run/docker.sock"
-SYSTEMS_ENGINE = "docker context use default chooses the system's engine; as root, --runtime local needs none"
+OR_LOCAL = "; as root, --runtime local needs none"
+SYSTEMS_ENGINE = f"docker context use default chooses the system's engine{OR_LOCAL}"
+IN_A_VM = "runs in a virtual machine, where it has no loop devices of this one"
+BOTH_IN_A_VM = "install Docker Engine and Blackstart together in a Linux virtual machine, and run the command there"
+BESIDE_IT_VARIABLE = "BLACKSTART_BESIDE_THE_ENGINE"
+"""Is set in a container that shares the kernel, processes and network of an engine in a virtual machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,11 +108,22 @@ def missing(url: str | None = None) -> str | None:
     try:
         return unsuitable(ask(path, "/info"))
     except FileNotFoundError:
-        return f"no Docker engine at {path}; apt-get install -y docker.io, or use --runtime local as root"
+        return f"no Docker engine at {path}; apt-get install -y docker.io{OR_LOCAL}"
     except PermissionError:
         return f"{path} may not be opened; join the docker group: sudo usermod -aG docker $USER, then log in again"
     except (OSError, ValueError) as error:
         return f"the Docker engine at {path} does not answer ({error}); is it running? systemctl start docker"
+
+
+def missing_for_containers() -> str | None:
+    """Like :func:`missing`, for the user's containers, to which our database's other runtimes are no help."""
+    why = missing()
+    if why is None:
+        return None
+    if why == NEEDS_LINUX:
+        return f"faults on containers need Linux; {BOTH_IN_A_VM}"
+    why = why.removesuffix(OR_LOCAL)
+    return f"{why}; without one, {BOTH_IN_A_VM}" if IN_A_VM in why else why
 
 
 def ask(path: str, what: str) -> dict[str, Any]:
@@ -126,18 +144,49 @@ def ask(path: str, what: str) -> dict[str, Any]:
 def unsuitable(info: Mapping[str, Any]) -> str | None:
     """Why a Docker engine cannot run nodes, judging by its ``/info`` response; None if it looks suitable."""
     options = {option.split(",")[0] for option in info.get("SecurityOptions") or []}
-    kernel = str(info.get("KernelVersion") or "")
     if "name=rootless" in options or info.get("Rootless"):
         why = "is rootless, and may not mount the nodes' disks"
     elif "BuildahVersion" in info:
         why = f"is Podman {info.get('ServerVersion')}, which does not find images by the names that they were given"
     elif str(info.get("DockerRootDir", "")).startswith("/var/snap/"):
         why = "comes from snap, which hides most of this machine's files from it: apt-get install -y docker.io"
-    elif info.get("OperatingSystem") == "Docker Desktop" or (kernel and kernel != os.uname().release):
-        why = "runs in a virtual machine, where it has no loop devices of this one"
+    elif _has_another_kernel(info):
+        why = IN_A_VM
     else:
         return None
     return f"the current container engine {why}; {SYSTEMS_ENGINE}"
+
+
+def _has_another_kernel(info: Mapping[str, Any]) -> bool:
+    if is_beside_it():
+        return False
+    kernel = info.get("KernelVersion") or os.uname().release
+    return bool(info.get("OperatingSystem") == "Docker Desktop" or kernel != os.uname().release)
+
+
+def is_beside_it() -> bool:
+    """Whether this process runs in a container of an engine in a virtual machine."""
+    return BESIDE_IT_VARIABLE in os.environ
+
+
+def is_in_a_vm() -> bool:
+    """Whether the engine works, but only its own containers can see its processes, networks and devices."""
+    try:
+        path = socket_path()
+        why = unsuitable(ask(path, "/info"))
+        return IN_A_VM in why if why else not _shares_processes(path)
+    except (RuntimeFailed, OSError, ValueError):
+        return False
+
+
+def _shares_processes(path: str) -> bool:
+    """Whether the process behind a Unix socket has an id in this namespace."""
+    if sys.platform != "linux":
+        return False
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(path)
+        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
+    return bool(struct.unpack("3i", credentials)[0])
 
 
 def connect(url: str | None = None) -> Any:
@@ -145,6 +194,11 @@ def connect(url: str | None = None) -> Any:
     why = missing(url)
     if why is not None:
         raise RuntimeFailed(why)
+    return client(url)
+
+
+def client(url: str | None = None) -> Any:
+    """Like :func:`connect`, without asking whether faults are possible from here."""
     from chaos.machines.docker.docker_api import Engine
 
     return Engine(base_url=f"unix://{socket_path(url)}", version="auto", timeout=TIMEOUT_S, num_pools=POOL)

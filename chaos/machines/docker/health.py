@@ -1,4 +1,4 @@
-"""A container's own ``HEALTHCHECK``: its latest result, and a way to run it without awaiting its interval."""
+"""Reads the latest result of a container's Docker ``HEALTHCHECK``, or runs it without awaiting its interval."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The helper container: host operations for users who are in the docker group but not root.
+"""Starts and removes the helper container, which runs privileged host operations for users who are not root.
+
+They must be in the docker group.
 
 It shares the host's process ids, network and devices, holds the capabilities it needs by name (``--privileged`` is
 refused by some kernels) and listens on a socket in the cluster's state directory that only the user may open.
@@ -95,11 +97,11 @@ def start(api: Any, cluster_id: str, directory: Path, image: str) -> None:
     api.start(made["Id"])
 
 
-def privileges(api: Any, mounts: dict[str, str], **more: Any) -> Any:
-    """The settings of a container that carries out host operations; ``mounts`` maps sources to paths in it."""
-    mounts = mounts | {path: path for path in ("/dev", "/sys/fs/cgroup")}
+def privileges(api: Any, binds: dict[str, str], **more: Any) -> Any:
+    """The settings of a container that carries out host operations; ``binds`` maps sources to paths in it."""
+    binds = binds | {path: path for path in ("/dev", "/sys/fs/cgroup")}
     settings = api.create_host_config(
-        binds={source: {"bind": path, "mode": "rw"} for source, path in mounts.items()},
+        binds={source: {"bind": path, "mode": "rw"} for source, path in binds.items()},
         pid_mode="host",
         userns_mode="host",
         cap_add=CAPABILITIES,

@@ -1,4 +1,7 @@
-"""Faults on the user's containers, which may have restart policies, several networks and changing addresses."""
+"""Injects faults into the user's Docker containers.
+
+These may have restart policies, several networks and changing addresses.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,8 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+
+from msgspec import structs
 
 from blackstart.capabilities import CutMode, Link
 from blackstart.change import Change, Lease, Step, step
@@ -22,6 +27,7 @@ from chaos.machines.bridge import DEATH_TIMEOUT_S, Bridged
 from chaos.machines.docker import engine, helper, own_disk
 from chaos.machines.docker.bystanders import refuse_bystanders, refuse_shared_data
 from chaos.machines.docker.containers import Containers
+from chaos.machines.link_family import PASS_THEM, UNSEEN, link_family, sees_links
 from chaos.machines.linux import Victim
 from chaos.machines.record import TargetRecord
 
@@ -55,11 +61,23 @@ class DockerMachine(Containers, Bridged):
     def __init__(self, record: TargetRecord, api: Any, host: Host) -> None:
         super().__init__(record, api)
         self._host = host
+        self._family = ""
+        self._present = self
+        """The machine of the nodes' present containers."""
 
     @classmethod
     def connect(cls, record: TargetRecord) -> DockerMachine:
         api = engine.connect(record.engine)
         return cls(record, api, DirectHost() if is_root() else helper_for(api, record.id))
+
+    def as_of(self, instances: Mapping[str, str]) -> DockerMachine:
+        members = [
+            structs.replace(node, container=instances.get(name, node.container)) for name, node in self.nodes.items()
+        ]
+        earlier = type(self)(structs.replace(self._record, members=tuple(members)), self.api, self._host)
+        earlier._follows_replacements = False
+        earlier._present = self
+        return earlier
 
     def close(self) -> None:
         self._host.close()
@@ -73,6 +91,11 @@ class DockerMachine(Containers, Bridged):
 
     def on_bridges(self, operation: str, /, **args: Any) -> list[Any]:
         return [self._host.call(operation, **args)]
+
+    def family(self) -> str:
+        present = self._present
+        present._family = present._family or link_family(self._host)
+        return present._family
 
     def cgroup(self, node: str) -> str | None:
         process = self.process(node)
@@ -129,6 +152,8 @@ class DockerMachine(Containers, Bridged):
         for node in nodes:
             if why := self.unbridged(node):
                 raise FaultRefused(f"it cannot stop all packets of {node}: {why}", hint="Use IPv4 bridge networks.")
+        if not sees_links(self._host, self.family()):
+            raise FaultRefused(UNSEEN, hint=PASS_THEM)
         super().check_cut(nodes)
 
     def links(self, source: str, target: str) -> Sequence[Link]:
@@ -139,6 +164,10 @@ class DockerMachine(Containers, Bridged):
         if not any(self.links(*pair) for pair in pairs):
             raise FaultRefused("it cuts nothing: no running nodes of its two sides share a network")
         return super().cut(lease, pairs, how)
+
+    def delete_node_tables(self, nodes: Sequence[str], table: str) -> None:
+        """Undo step. A cut is one of the network, so its renewal has put these tables into replacements too."""
+        Bridged.delete_node_tables(self._present, nodes, table)
 
     def power_off(self, lease: Lease, nodes: Sequence[str], *, lose_unsynced: bool, stagger_s: float) -> Change:
         """The change that powers containers off. It unblocks their addresses once the engine may reassign them."""
@@ -174,8 +203,12 @@ class DockerMachine(Containers, Bridged):
 
     def remove_file(self, nodes: Sequence[str], file: str) -> None:
         """Undo step: delete a file from the data directories, or only empty it in a container that is down."""
-        for node in filter(self.inspect, nodes):
+        for node in nodes:
+            # The file lies in a volume, which outlasts its container.
+            owner = self._present if self.is_gone(node) else self
+            if owner.is_gone(node):
+                continue
             with suppress(FaultRefused):
-                super().remove_file([node], file)
-            if self.process(node) is None:
-                self.empty_file(node, file)
+                Bridged.remove_file(owner, [node], file)
+            if owner.process(node) is None:
+                owner.empty_file(node, file)

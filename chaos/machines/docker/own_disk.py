@@ -1,4 +1,4 @@
-"""Whether a container's data has a file system to itself. Pure.
+"""Decides whether a container's data has a file system to itself, which a fault may therefore break. Pure.
 
 A power-off shuts down the whole file system below a directory, and an ordinary Docker volume is a directory of the
 host's. So the answer is no unless the kernel's mount tables prove otherwise; what the engine says is not enough.

@@ -1,1 +1,1 @@
-"""Services on Linux hosts, reached over SSH."""
+"""Controls, and injects faults into, services on Linux hosts that are reached over SSH."""

@@ -31,6 +31,8 @@ CUT_RULES: dict[CutMode, dict[str, list[str]]] = {
 
 
 class SshMachine(Remote):
+    """The machine whose nodes are services on Linux hosts, one per host, reached over SSH."""
+
     name = "hosts"
 
     def __init__(self, record: TargetRecord) -> None:

@@ -1,5 +1,7 @@
-"""Privileged operations on a host, by the agent (:mod:`chaos.machines.agent.targetops.agent`) at the end of a
-connection."""
+"""Runs privileged operations on a remote host, by calling Blackstart's agent there over an SSH connection.
+
+The agent is :mod:`chaos.machines.agent.targetops.agent`.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +27,8 @@ LOST = (OSError, EOFError, paramiko.SSHException)
 
 
 class SshSession(AgentSession):
+    """One SSH connection to the agent on a host."""
+
     lost = LOST
 
     def __init__(self, settings: SshSettings) -> None:
@@ -62,6 +66,8 @@ class SshSession(AgentSession):
 
 
 class SshHost(AgentHost[SshSession]):
+    """Runs privileged operations on one host over SSH."""
+
     def __init__(self, name: str, config: str = "") -> None:
         super().__init__(lambda: SshSession(SshSettings(name, config)))
         self.name = name

@@ -95,6 +95,9 @@ class TaskState(NamedTuple):
 AWAY = "Unavailable"
 """The code of trouble that passes by itself."""
 DAMAGED = "ArchiveDamaged"
+FULL = "ArchiveFull"
+NO_ROOM = "the archive is full, and deleting backups makes room"
+"""The problem that goes with :data:`FULL`."""
 
 
 class TaskFailed(Exception):
@@ -122,3 +125,8 @@ def scratch_prefix(cluster: str, node: str) -> str:
 def bucket_prefix(cluster: str, table_arn: str, bucket: str) -> str:
     """The archive path prefix that represents an S3 bucket of the account that owns a table."""
     return f"{safe(cluster)}/!buckets/{table_arn.split(':')[4]}/{bucket}"
+
+
+def is_of_a_job(name: str) -> bool:
+    """Whether an object belongs to a job's copy or to a bucket."""
+    return "/!copy-" in name or "/!buckets/" in name

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from cluster.core.capacity.limits import Capacity, CapacityBudget
+from cluster.core.capacity.room import CRAMPED, FOR_GROWTH, REPORTED, DiskReport
 from cluster.core.placement import Candidate
 
 OFFERS_MAX = 16
@@ -45,6 +46,16 @@ def usage_of(replicas: Mapping[str, CapacityBudget], budget: CapacityBudget, thr
         return Usage(total, {})
     left = sorted((total.plus(used.times(-1)).share_of(budget), group) for group, used in replicas.items())
     return Usage(total, {group: replicas[group] for after, group in left[:OFFERS_MAX] if after < share})
+
+
+def usage_of_disk(report: DiskReport | None, size: int) -> Usage:
+    """A node's usage of a disk of ``size`` bytes. One without a report is taken to have as much as it may."""
+    if report is None:
+        return Usage(CapacityBudget(bytes=int((1 - REPORTED) * size)), {})
+    # No more than full, or a receiver that ends up below the giver might still be refusing growth.
+    used = min(report.use.size - report.use.room, int((1 - FOR_GROWTH) * size))
+    offers = {} if report.use.leaves(CRAMPED) else report.large
+    return Usage(CapacityBudget(bytes=used), {group: CapacityBudget(bytes=each) for group, each in offers.items()})
 
 
 def next_move(

@@ -17,11 +17,20 @@ DRAINED: Final = "its node is drained"
 BALANCE: Final = "balance"
 
 
+class MemberState(NamedTuple):
+    """A member of a group, as the control plane hears of it."""
+
+    member: Candidate
+    disk: str | None
+    """The disk that its node reports; None while the node is silent."""
+    silent_s: float = 0.0
+    is_missing: bool = False
+    """Whether its node has gone on reporting without it."""
+
+
 class Loss(NamedTuple):
     member: Candidate
     why: str
-    candidates: Sequence[Sequence[Candidate]]
-    """Where its successor may go: each list is tried if those before it have no room."""
 
 
 class GroupView(NamedTuple):
@@ -29,11 +38,13 @@ class GroupView(NamedTuple):
 
     name: str
     members: Sequence[Candidate]
-    loss: Loss | None = None
+    losses: Sequence[Loss] = ()
     healthy: bool = True
     """Whether replicas that are not lost may leave."""
     settled: bool = True
     """Whether they may do so merely for balance."""
+    refuges: Sequence[Sequence[Candidate]] = ()
+    """Where the successor of a lost member may go: each list is tried if those before it have no room."""
 
 
 class FleetView(NamedTuple):
@@ -52,6 +63,21 @@ class Move(NamedTuple):
     source: str
     target: Candidate
     why: str
+
+
+def losses(members: Sequence[MemberState], replace_after_s: float) -> list[Loss]:
+    """All members that are to be replaced. The silent ones come last, since they may still return with their data."""
+    gone, silent = [], []
+    for member, disk, silent_s, is_missing in members:
+        if disk is None:
+            if silent_s > replace_after_s:
+                silent.append(Loss(member, f"its node has been silent for {replace_after_s:g} s"))
+        elif disk != member.disk:
+            gone.append(Loss(member, "its disk is another one"))
+        elif is_missing:
+            # Without its disk, so that its successor may use that same disk under a new id.
+            gone.append(Loss(member._replace(disk=""), "its node has lost it"))
+    return gone + silent
 
 
 def plan(groups: Sequence[GroupView], fleet: FleetView) -> list[Move]:
@@ -76,15 +102,14 @@ def destination(
 
 
 def _repair(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> Iterator[Move]:
-    if group.loss is not None:
-        lost, why, choices = group.loss
-        for candidates in choices:
+    for lost, why in group.losses:
+        for candidates in group.refuges:
             if target := destination(group.members, lost, candidates, weighted(load, fleet.weights)):
                 yield Move(group.name, lost.node, target, why)
 
 
 def _evacuate(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> Iterator[Move]:
-    if group.healthy and group.loss is None:
+    if group.healthy and not group.losses:
         shares = weighted(load, fleet.weights)
         if pair := spread(fleet.candidates, shares, group.members):
             yield Move(group.name, pair[0].node, pair[1], CROWDED)
@@ -94,6 +119,6 @@ def _evacuate(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> It
 
 
 def _fill(group: GroupView, fleet: FleetView, load: Mapping[str, int]) -> Iterator[Move]:
-    for target in fleet.filling if group.healthy and group.settled and group.loss is None else ():
+    for target in fleet.filling if group.healthy and group.settled and not group.losses else ():
         if source := share(load, group.members, target, fleet.weights):
             yield Move(group.name, source.node, target, BALANCE)

@@ -9,7 +9,7 @@ from typing import Final
 CACHE_SHARE: Final = 1 / 8
 LOG_SHARE: Final = 1 / 16
 PAGE_SHARE: Final = 1 / 8
-"""Of the node's budget: for row caches, the newest log, and SQLite's caches."""
+"""Of the node's budget: for row caches, the newest log, and SQLite's caches. Log replicas have as much log again."""
 BACKLOG_SHARE: Final = 1 / 8
 """For sealed memtables that wait for their B-trees. Beyond it, the replicas with the most take no more writes."""
 UNCHECKPOINTED_SHARE: Final = 1 / 16

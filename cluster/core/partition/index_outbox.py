@@ -23,6 +23,8 @@ from cluster.core.side import OUTBOX, rest
 
 HELD_BYTES_MAX = 8 * 1024 * 1024
 """Changes waiting in one group, beyond which its writes are throttled."""
+HELD_BYTES_MAX_FOR_DELETES = 2 * HELD_BYTES_MAX
+"""Deletes add only keys, and must go on while an index waits for room on a disk."""
 
 BACKLOG_S = 5.0
 BACKLOG_UNITS = 25.0
@@ -118,10 +120,14 @@ class IndexOutbox:
 
     def check(self, after: bytes | None, *, updating: bool) -> None:
         """Raise ApiError where a write cannot be taken: an index cannot hold the item, or is too far behind."""
-        if self.full:
+        if self.throttles(after):
             raise ApiError("ProvisionedThroughputExceededException", THROTTLED)
         if after is not None:
             self.indexes.check(after, updating=updating)
+
+    def throttles(self, after: bytes | None) -> bool:
+        """Whether the indexes are too far behind for a write that leaves this image. None stands for a delete."""
+        return self.full if after is not None else self._exceeds(HELD_BYTES_MAX_FOR_DELETES)
 
     def behind(self) -> dict[str, float] | None:
         """The names of the indexes whose backlog throttles writes, each mapped to zero consumed units."""
@@ -243,4 +249,7 @@ class IndexOutbox:
         return not queue.waiting or queue.waiting[0].position > position
 
     def _judge(self) -> None:
-        self.full = self.held_bytes > HELD_BYTES_MAX or any(queue.behind for queue in self.queues.values())
+        self.full = self._exceeds(HELD_BYTES_MAX)
+
+    def _exceeds(self, bytes_max: int) -> bool:
+        return self.held_bytes > bytes_max or any(queue.behind for queue in self.queues.values())

@@ -17,6 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from cluster.core.access.directory import Envelope
+from cluster.core.capacity.room import Shortage
 from cluster.core.commands import Command, Outcome, evaluate
 from cluster.core.errors import ApiError
 from cluster.core.expiry import Removal
@@ -88,6 +89,8 @@ class Proposer:
         """Of an encrypted table. Commands are decided over plain images; all that goes into a batch is encrypted."""
         self.cipher_of: Callable[[Envelope], Cipher]
         """Set by the node's keyring."""
+        self.shortage: Shortage | None = None
+        """The writes for which the members' disks have no room."""
         self.lingering = False
         """Writes gather although there is room for another entry (:mod:`cluster.node.replicas.linger`)."""
         self._applied_intents: dict[bytes, bytes] = {}
@@ -148,6 +151,9 @@ class Proposer:
         outcome = decision.outcome
         # Another region may have the item, so a delete leaves its tombstone also where there is none.
         if decision.write or (command.kind == "delete" and outcome.error is None and self._is_global):
+            if self.shortage is not None and self.shortage.refuses(current, decision.image):  # type: ignore[arg-type]
+                done(OVERLOADED, self.shortage.why)
+                return
             if self.outbox is not None:
                 try:
                     self.outbox.check(decision.image, updating=command.kind == "update")
@@ -194,6 +200,7 @@ class Proposer:
             stored, before, after = cipher.encrypt(after), cipher.decrypt(before), cipher.decrypt(after)
         batch.add(key, stored)
         self._proposed[key] = (stored, batch)
+        self._rows.expect(len(stored or b""))
         if self.stream is not None and differ(before, after, self.codec):
             batch.note(self.stream, self.envelope, self.stored(before), origin)
         if self.replicate is not None and self._is_global and origin in (CLIENT, EXPIRY) and not only_stamped:

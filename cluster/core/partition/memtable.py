@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice, starmap
 from math import inf
@@ -90,13 +90,17 @@ class BacklogBudget:
     def __init__(self, bytes_max: float = inf) -> None:
         self._bytes_max = bytes_max
         self._sizes: dict[Rows, int] = {}
+        self.awaits_checkpoint: Callable[[], bool] = lambda: False
+        """Whether the disk has no room for the rows of further log. That congests all replicas."""
+        self.unlogged_bytes = 0
+        """Of the rows that were accepted since the log was last synced."""
 
     def charge(self, rows: Rows, size: int) -> None:
         """Record the size of a backlog. A single memtable is the normal case, and so never congests its replica."""
         self._sizes[rows] = size
         limit = fair_limit(self._sizes.values(), self._bytes_max)
         for each, backlog in self._sizes.items():
-            each.congested = backlog > limit and each.sealed > 1
+            each.is_over_budget = backlog > limit and each.sealed > 1
         if not size:
             del self._sizes[rows]
 
@@ -109,8 +113,7 @@ class Rows:
     ) -> None:
         self._budget = budget or CacheBudget()
         self._backlogs = backlogs or BacklogBudget()
-        self.congested = False
-        """Whether further writes must wait for the B-tree, or they would exceed the node's memory."""
+        self.is_over_budget = False
         self.cache_bytes_max = cache_bytes
         self._cache_bytes = 0
         self._cache: OrderedDict[bytes, bytes | None] = OrderedDict()
@@ -127,6 +130,15 @@ class Rows:
     def sealed(self) -> int:
         """The number of memtables that wait for the B-tree."""
         return len(self._memtables) - 1
+
+    @property
+    def congested(self) -> bool:
+        """Whether further writes must wait for the B-tree, or they would exceed the node's memory or its disk."""
+        return self.is_over_budget or self._backlogs.awaits_checkpoint()
+
+    def expect(self, size: int) -> None:
+        """Note rows that were accepted, and are yet to reach the log."""
+        self._backlogs.unlogged_bytes += size
 
     @property
     def keeps_up(self) -> bool:

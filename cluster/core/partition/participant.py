@@ -58,6 +58,11 @@ def _ask(
         votes = [_index_vote(machine.outbox, *one) for one in each]
         if any(vote.code for vote in votes):
             pending = None
+    if pending is not None and machine.shortage is not None:
+        changes = zip(current, held, pending, strict=True)
+        if any(row != was and machine.shortage.refuses(image, row.image) for image, was, row in changes):
+            done(OVERLOADED, machine.shortage.why)
+            return None
     if pending is not None:
         return _Accepted(current, held, votes, pending)
     for key, row in zip(keys, held, strict=True):

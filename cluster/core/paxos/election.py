@@ -369,7 +369,7 @@ def _try_to_win(state: PaxosState, candidacy: Candidacy, now: float) -> None:
     if best != state.me:
         answer = candidacy.answers[best]
         if not state.log.holds(answer.prev_slot, answer.prev_ballot):
-            # What we lack is trimmed there: somebody else should lead, or we get it from the archive.
+            # What we lack is trimmed there: somebody else should lead, or the driver fetches it.
             heir = _heir(state, candidacy)
             if not heir:
                 if not state.quorum.won({state.me, *candidacy.answers}):
@@ -395,7 +395,7 @@ def _try_to_win(state: PaxosState, candidacy: Candidacy, now: float) -> None:
 
 
 def fill(state: PaxosState, entries: Sequence[Entry], now: float) -> None:
-    """Add archived entries that a candidate's log lacks. See :meth:`cluster.core.paxos.group.Group.fill`.
+    """Add decided entries that a candidate's log lacks. See :meth:`cluster.core.paxos.group.Group.fill`.
 
     It is safe because whoever let go of it had promised our ballot: all of it was decided under lower ones, and we
     have promised no less since."""
@@ -404,6 +404,8 @@ def fill(state: PaxosState, entries: Sequence[Entry], now: float) -> None:
     if missing is None or state.amnesiac or state.leading is not None:
         return
     for entry in entries:
+        if entry.slot > state.commit + 1 and not state.log.holds(entry.slot, entry.ballot):
+            break  # nothing says that what this log has before it is decided
         if state.commit < entry.slot <= missing.upto:
             if entry.slot == missing.upto and entry.ballot != missing.ballot:
                 raise ProtocolBroken(

@@ -234,7 +234,7 @@ class Group:
         replication.install(self._state, Snapshot(slot, config, ballot, as_of), now)
 
     def fill(self, entries: Sequence[Entry], now: float) -> None:
-        """Add all or the next part of the :attr:`missing_log` entries, read in order from the archive. Ignored if
+        """Add all or the next part of the :attr:`missing_log` entries, read in order from elsewhere. Ignored if
         nothing is missing any more or another replica leads."""
         election.fill(self._state, entries, now)
 

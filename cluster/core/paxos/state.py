@@ -391,7 +391,7 @@ class PaxosState:
 
     @property
     def missing_log(self) -> MissingLog | None:
-        """Log that this member needs to be elected and can only get from the archive."""
+        """Log that this member needs to be elected and can only get from the archive or a log replica's disk."""
         return self.sought if self.sought is not None and self.sought.upto > self.commit else None
 
     # --- doing --------------------------------------------------------------------------------------------------------

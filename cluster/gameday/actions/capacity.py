@@ -11,7 +11,7 @@ from cluster.gameday.actions.growth import Growing
 from cluster.gameday.actions.surge import KIND as SURGE
 from cluster.gameday.actions.surge import Surging
 from cluster.gameday.playbook.grow import KIND as GROW
-from loadgen.surges import Surge
+from loadgen.dynamodb.surges import Surge
 
 
 class WithCapacity:
@@ -33,7 +33,7 @@ class WithCapacity:
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
         if kind == SURGE:
-            return Surging(self._load, self._surges[spec.name])
+            return Surging(self._load, self._surges[spec.name], to_saturation=spec.options["to_saturation"])
         if kind == GROW:
             return Growing(self._grow, self._watch, spec)
         return self._faults.prepare(kind, fault_id, spec)

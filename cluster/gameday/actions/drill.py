@@ -12,9 +12,9 @@ import msgspec
 from chaos.faults.fields import TABLE
 from cluster.gameday.checks.restores import WINDOW_MAX_S
 from cluster.gameday.checks.stream import OTHER_WRITERS
-from loadgen.streams.consumer import Call, Json
-from loadgen.transactions import FIRST_BALANCE
-from loadgen.translate import filler
+from loadgen.dynamodb.streams.consumer import Call, Json
+from loadgen.dynamodb.transactions import FIRST_BALANCE
+from loadgen.dynamodb.translate import filler
 from reports.rundir.restores import RestoredTable
 
 LOOK_S = 0.1

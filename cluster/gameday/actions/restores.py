@@ -13,7 +13,7 @@ from blackstart.fault import Spec
 from chaos.engine.system import Clock, Faults, Injection, RunRecords
 from chaos.faults.fields import TABLE
 from cluster.gameday.actions.drill import LOOK_S, Clocks, Drill, NotRestored
-from loadgen.streams.consumer import Call
+from loadgen.dynamodb.streams.consumer import Call
 from reports.rundir.restores import RestoredTables
 
 KIND = "restore"

@@ -7,7 +7,7 @@ from math import sqrt
 
 from blackstart.change import Effect
 from chaos.engine.system import Load
-from loadgen.surges import Surge
+from loadgen.dynamodb.surges import Surge
 
 KIND = "surge"
 SENT_SHARE_MIN = 0.8
@@ -20,7 +20,8 @@ class Surging:
     damage = ()
     no_path = ()
 
-    def __init__(self, load: Load, surge: Surge) -> None:
+    def __init__(self, load: Load, surge: Surge, *, to_saturation: bool = False) -> None:
+        self._to_saturation = to_saturation
         self._load = load
         self._surge = surge
 
@@ -40,6 +41,8 @@ class Surging:
         zones = max(seconds.values(), default=1)
         planned = sum(it.operations_until(at + 1) - it.operations_until(at) for at in seconds.elements()) / zones
         said = f"{sent} operations were sent to {it.table}, of about {planned:.0f} planned"
+        if sent and self._to_saturation:  # the check 'latency' judges where the cluster fell behind
+            return Effect("confirmed", said)
         if sent and sent >= SENT_SHARE_MIN * planned - 3 * sqrt(planned):
             return Effect("confirmed", said)
         return Effect("mismatch", f"{said}: give the load more users")

@@ -63,7 +63,7 @@ def check(run: RunDir, history: History) -> CheckResult:
         if not any(outage.role == "storage" and outage.touches(window, WINDOW_S) for outage in outages)
     }
     probes = Counter(int((probe.boot - run.start_boot_s) // WINDOW_S) for probe in read_probes(run.canaries)[0])
-    lookups = _lookups(read_node_events(run.nodes, ("lookups",), run.start_boot_s))
+    lookups = lookups_by_window(read_node_events(run.nodes, ("lookups",), run.start_boot_s))
     ratios, findings = _constant_work(calm, probes, lookups, outages) if lookups else ([], [])
     served, suspected = _static_stability(calm, outages, history.start_ns, HostPressure())
     _, failed = _static_stability(calm, outages, history.start_ns, HostPressure(read_host_samples(run.host)))
@@ -144,7 +144,7 @@ def _tests_stability(outages: Sequence[Outage]) -> bool:
     )
 
 
-def _lookups(events: Iterable[Event]) -> dict[int, float]:
+def lookups_by_window(events: Iterable[Event]) -> dict[int, float]:
     """Count MemDS look-ups per time window; a second that spans two windows is split between them."""
     found: dict[int, float] = {}
     for event in events:

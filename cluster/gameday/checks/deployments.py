@@ -147,6 +147,6 @@ def _deaf(story: Story, events: Sequence[Event]) -> Iterator[str]:
 
 CHECK = Check(
     check,
-    title="Deployments",
+    title="Deployments went as expected",
     failure="a deployment did not go as expected",
 )

@@ -142,6 +142,6 @@ def _finding(table: TableDump, index: IndexDump, key: Key, how: str, wanted: Ite
 
 CHECK = Check(
     check_run,
-    title="Indexes",
+    title="Indexes match their tables",
     failure="indexes do not match their tables",
 )

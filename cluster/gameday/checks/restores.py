@@ -164,7 +164,7 @@ def _why_out(write: Operation) -> str:
 
 CHECK = Check(
     check_run,
-    title="Restores",
+    title="Tables were restored correctly and in time",
     failure="a table was restored incorrectly or too slowly",
     proof="what was restored was exactly as of its restore time",
 )

@@ -20,11 +20,11 @@ from chaos.machines.claims import Use
 from cluster.gameday.commands.ownership import attach_to_change, use_of
 from cluster.runtime.base import Cluster
 from loadgen.address import Address, on_aws, region_of
-from loadgen.aws_credentials import KeyChain
-from loadgen.config import ConfigError, LoadConfig
+from loadgen.dynamodb.aws_credentials import KeyChain
+from loadgen.dynamodb.config import ConfigError, LoadConfig
+from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials, FleetFailed, Launcher, LoadFleet, Zone, on_this_host
 from loadgen.profiles import PROFILES, profile_named
-from loadgen.table import Admin, TableFailed, ensure_table
 
 app = typer.Typer(add_completion=False)
 DRAIN_LIMIT_S = 15.0

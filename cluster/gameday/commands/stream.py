@@ -16,7 +16,7 @@ from chaos.commands.options import ClusterOption
 from cluster import runtime
 from cluster.gameday.commands.ownership import chosen
 from cluster.gameday.evidence.stream import calls_to
-from loadgen.streams.consumer import Call, CallRefused, Consumer, Json, ask
+from loadgen.dynamodb.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
 app = typer.Typer(add_completion=False, no_args_is_help=True)
 

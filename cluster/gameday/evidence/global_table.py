@@ -7,8 +7,8 @@ from typing import Any
 
 from blackstart.errors import PlatformError
 from chaos.faults.fields import TABLE
-from loadgen.regions.table import LIMIT_S, make_global, read_regions
-from loadgen.streams.consumer import Call
+from loadgen.dynamodb.global_table import LIMIT_S, make_global, read_regions
+from loadgen.dynamodb.streams.consumer import Call
 from reports.rundir import RunDir
 
 

@@ -9,9 +9,9 @@ from concurrent.futures import Future, wait
 
 from chaos.faults.fields import TABLE
 from cluster.runtime.base import Cluster
-from loadgen.streams.consumer import Call, Json
-from loadgen.streams.recording import Recording
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.streams.consumer import Call, Json
+from loadgen.dynamodb.streams.recording import Recording
+from loadgen.dynamodb.table import Admin, TableFailed
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_ns
 from reports.rundir.streams import StreamReadings

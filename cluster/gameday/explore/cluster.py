@@ -136,6 +136,7 @@ class ExploredCluster(SimulatedDatabase):
             format=format,
             slow=slow,
             capacity=budgets.capacity_of(scenario),
+            disks={"storage": scenario.disk_bytes},
         )
         self._weather()
         meanwhile()

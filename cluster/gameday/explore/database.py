@@ -33,10 +33,10 @@ from cluster.node.rpc import Rpc, RpcError
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from cluster.wire import errors
-from loadgen.plan import OperationStream, PlannedOperation, key_name, sweep
+from loadgen.dynamodb.plan import OperationStream, PlannedOperation, key_name, sweep
+from loadgen.dynamodb.schema import table_body
+from loadgen.dynamodb.translate import RecordedOutcome, teach
 from loadgen.profiles import WRITES, Profile
-from loadgen.schema import table_body
-from loadgen.translate import RecordedOutcome, teach
 from reports.rundir.history import Operation
 
 TABLE: Final = "load"

@@ -8,9 +8,9 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from blackstart.history import NEVER_NS
-from loadgen.plan import ABSENT, PlannedOperation
-from loadgen.recording import Exchange
-from loadgen.translate import RecordedOutcome, body_of, outcome_of
+from loadgen.dynamodb.plan import ABSENT, PlannedOperation
+from loadgen.dynamodb.recording import Exchange
+from loadgen.dynamodb.translate import RecordedOutcome, body_of, outcome_of
 from reports.rundir.history import CANCELLED, CONDITION_FAILED, Operation
 
 REFUSED: Final = "ConditionalCheckFailed"
@@ -68,9 +68,9 @@ class MemoryExchange(Exchange):
 class PairExchange(MemoryExchange):
     """Two conditional puts in one transaction, on the items that the plain load writes.
 
-    Other transactions (:mod:`loadgen.transactions`) have their own items and check. Pairs contend with plain writes,
-    reads and each other, and are checked per item as two conditional puts: both took effect or neither did, and the
-    item returned by a failed condition existed.
+    Other transactions (:mod:`loadgen.dynamodb.transactions`) have their own items and check. Pairs contend with plain
+    writes, reads and each other, and are checked per item as two conditional puts: both took effect or neither did, and
+    the item returned by a failed condition existed.
     """
 
     def __init__(self, writer: Writer, number: int, planned: Sequence[PlannedOperation]) -> None:

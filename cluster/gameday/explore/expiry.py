@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from cluster.gameday.explore.database import TABLE, ExploringClient, SimulatedDatabase
-from loadgen.schema import SORT
+from loadgen.dynamodb.schema import SORT
 
 ATTRIBUTE: Final = "expires"
 ITEMS: Final = 3

@@ -18,12 +18,14 @@ from chaos.faults.registry import faults
 from cluster.core.formats import ACCESS, BACKUPS, STREAMS
 from cluster.gameday.explore.companions import backups, regions
 from cluster.gameday.explore.scenario import ARCHIVE, LEADER, Action, Scenario
-from cluster.gameday.explore.subjects import balancing, encryption, interference, releases, splits
+from cluster.gameday.explore.subjects import balancing, encryption, endurance, interference, releases, splits
 
 COUNTS: Final = {0: 15, 1: 25, 2: 25, 3: 20, 5: 12, 9: 3}
 """The percentage of seeds that choose each number of features."""
 WEIGHTS: Final = {"splits": 4, "archive": 3, "upgrade": 3, "transactions": 2, "indexes": 2, "backups": 2, "disks": 2}
 """Features that change what the others do are chosen more often."""
+SHARES: Final = {"endurance": 0.1}
+"""Features that are drawn by themselves, in this share of seeds. Adding one leaves the other seeds as they are."""
 
 ACTIONS_MAX: Final = 4
 """Actions that one feature adds to the schedule."""
@@ -43,7 +45,9 @@ def widen(scenario: Scenario, wanted: Collection[str] = ()) -> Scenario:
     """Add optional features to a scenario: those chosen at random by its seed, and all in ``wanted``."""
     rng = Random(f"{scenario.seed}/explore/features")
     (count,) = rng.choices(list(COUNTS), list(COUNTS.values()))
-    chosen = {*wanted, *rng.sample(list(FEATURES), count, counts=[WEIGHTS.get(name, 1) for name in FEATURES])}
+    sampled = [name for name in FEATURES if name not in SHARES]
+    chosen = {*wanted, *rng.sample(sampled, count, counts=[WEIGHTS.get(name, 1) for name in sampled])}
+    chosen |= {name for name, share in SHARES.items() if Random(f"{scenario.seed}/has/{name}").random() < share}
     if "upgrade" in chosen and rng.random() < FROM_ANY_RELEASE:
         chosen -= NEEDS_FORMAT.keys() - {*wanted}
     chosen |= {RESTS_ON[name] for name in chosen & RESTS_ON.keys()}
@@ -78,7 +82,7 @@ CHECKS: Final = {
 
 FIELDS: Final = {
     "indexes": "indexed", "disks": "troubled_disks", "drain": "drains", "slow": "impatient", "streams": "streamed",
-    "encryption": "encrypted", "interference": "unrelated",
+    "encryption": "encrypted", "interference": "unrelated", "endurance": "ballast",
 }  # fmt: skip
 """The scenario's field for each feature whose name differs from it."""
 
@@ -366,5 +370,6 @@ FEATURES: Final[dict[str, Callable[[Scenario, Random], Scenario]]] = {
     "regions": _regions,
     "api": _api,
     "interference": _interference,
+    "endurance": endurance.add,
 }
 """Scenario transforms, by feature name."""

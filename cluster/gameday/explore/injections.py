@@ -25,7 +25,7 @@ from cluster.gameday.explore.variants import AfterMessages, BothWays, Flap, Mono
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, Swap
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.network import LinkProfile
-from loadgen.schema import later_body
+from loadgen.dynamodb.schema import later_body
 
 T = TypeVar("T")
 

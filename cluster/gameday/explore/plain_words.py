@@ -57,6 +57,8 @@ PLAIN_WORDS: Final = {
     "interference": "Requests became slow because of something that they do not depend on.",
     "undecided": "The checks could not tell whether everything was right.",
     "explorer-crashed": "Exploring itself failed: this says nothing about the database.",
+    "endurance": "A full disk or a long outage stopped a machine, kept lost copies from being replaced, or held up "
+    "reads and deletes.",
 }
 
 

@@ -4,7 +4,8 @@
 zone may go down, since a quorum is enough), and the cluster must acknowledge writes and lead every group within
 :data:`PROGRESS_S`; then everything is back, and within :data:`SETTLE_S` every group must have all its voters.
 *Judgement*: every key is read, the history goes to the checkers that judge real runs, and the replicas' digests are
-compared. Some scenarios then end in a :mod:`~cluster.gameday.explore.disaster`.
+compared. Some scenarios then end in a :mod:`~cluster.gameday.explore.disaster`, or in a long outage
+(:mod:`~cluster.gameday.explore.subjects.endurance`).
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.injections import injection_of
 from cluster.gameday.explore.scenario import ANY_STEP, BOOTSTRAP_S, Action, Scenario
 from cluster.gameday.explore.settled import scrubbed, unfinished
-from cluster.gameday.explore.subjects import interference, leaks, releases, repair
+from cluster.gameday.explore.subjects import endurance, interference, leaks, releases, repair
 from cluster.gameday.plants import Planted
 from cluster.node.rpc import RpcError
 from cluster.sim.collector import rare_collections
@@ -90,6 +91,7 @@ PROPERTIES: Final[dict[str, str]] = {
     "scrub-rate": "the background scrub compares a group no more often than its rate allows",
     "leaks": f"an idle node releases finished tasks and removed replicas within {SETTLE_S:g} s",
     "interference": "reads of a healthy table are not slowed by unrelated faults and changes",
+    endurance.PROPERTY: "while disks fill and an outage lasts, no node stops, and repair, reads and deletes go on",
     releases.PROPERTY: "no node is sent what its release cannot read",
     UNDECIDED: "the checkers come to an answer",
 }
@@ -243,6 +245,8 @@ def _play(cluster: ExploredCluster, faults: ExploredFaults) -> Finding | None:
     finding = _progress(cluster, faults) or _recovery(cluster, faults) or _judge(cluster) or _costs(cluster, faults)
     if finding is None and scenario.archive and scenario.disaster and (text := unrecovered(cluster)):
         return Finding(RESTORED, text, sim.now)
+    if finding is None and scenario.ballast is not None and (text := endurance.unendured(faults, scenario.ballast)):
+        return Finding(endurance.PROPERTY, text, sim.now)
     return finding
 
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any, Final
 
 import msgspec
-import yaml
 
 from blackstart.errors import InputError
 from chaos.engine import records
@@ -19,7 +18,7 @@ from cluster.gameday.explore import features
 from cluster.gameday.explore.cluster import ExploredCluster
 from cluster.gameday.explore.database import ITEM_BYTES
 from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
+from cluster.gameday.explore.language.file import to_yaml
 from cluster.gameday.explore.picture import draw
 from cluster.gameday.explore.plain_words import in_plain_words
 from cluster.gameday.explore.play import PROPERTIES, ScenarioOutcome, play
@@ -39,15 +38,6 @@ NOT_TESTED: Final = (
     "HTTP, signatures and admission: clients reach the groups as routers do, by the routers' own code",
 )
 _encode = msgspec.json.Encoder(enc_hook=str).encode
-
-
-def scenario_in(text: str, name: str) -> Scenario | None:
-    """Parse a scenario; None if the text is something else, such as a playbook."""
-    try:
-        head = yaml.safe_load(text)
-    except (ValueError, RecursionError, yaml.YAMLError):
-        return None  # the playbook loader reports the error
-    return from_yaml(text, name) if isinstance(head, dict) and "explore" in head else None
 
 
 def with_options(scenario: Scenario, seed: int | None, plant: str | None) -> Scenario:

@@ -97,6 +97,14 @@ class Action(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return msgspec.structs.replace(self, group=group) if self.targets == [LEADER] else self
 
 
+class Ballast(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A load that fills disks: so many puts of large items, which go round so many keys."""
+
+    item_bytes: Annotated[int, msgspec.Meta(ge=100, le=400_000)]
+    items: Annotated[int, msgspec.Meta(ge=1)]
+    keys: Annotated[int, msgspec.Meta(ge=1)]
+
+
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated run's topology, load and faults. Times are virtual seconds; probabilities per message or sync."""
 
@@ -189,6 +197,11 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Faults while the cluster first starts."""
     unrelated: list[Action] = []
     """Faults and changes after the recovery, which must not slow the load's table. Each client then is a router."""
+    disk_bytes: Annotated[int, msgspec.Meta(ge=32 << 20)] | None = None
+    """The size of the storage nodes' disks."""
+    ballast: Ballast | None = None
+    outage: list[Action] = []
+    """Faults at the very end, under which the ballast is written. The cluster is judged while they last."""
     safety_s: float = 8.0
     method: list[Action] = []
     retries: int = 0
@@ -222,5 +235,5 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         return [(f"{role}-{zone}", role, zone, f"{zone}1") for zone in ZONES[: self.clients]]
 
 
-SCHEDULES: Final = ("bootstrap", "method", "unrelated")
+SCHEDULES: Final = ("bootstrap", "method", "unrelated", "outage")
 """The fields of a scenario that list actions."""

@@ -43,11 +43,15 @@ class ScenarioShrinker(Shrinker[Scenario, Action]):
     def __init__(
         self, first: Scenario, finding: Finding, planted: Planted | None, told: Callable[[str], None], plays_max: int
     ) -> None:
-        super().__init__(first, plays_max)
+        super().__init__(first)
+        self._plays_max = plays_max
         self.finding = finding
         """Of the best scenario."""
         self._planted = planted
         self._told = told
+
+    def can_afford(self, plays: int) -> bool:
+        return self.plays + plays <= self._plays_max
 
     def actions(self) -> Sequence[Action]:
         return self.best.method

@@ -16,7 +16,7 @@ from cluster.gameday.explore.cluster import ExploredCluster, TableRequest
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.scenario import Action, Scenario, Skipped
 from cluster.node.rpc import RpcError
-from loadgen.schema import table_body
+from loadgen.dynamodb.schema import table_body
 
 CONTROL_S: Final = 8.0
 """How long the control plane may take over a request."""

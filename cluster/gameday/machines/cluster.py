@@ -6,6 +6,7 @@ import signal
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from blackstart.capabilities import Link
@@ -16,6 +17,7 @@ from chaos.machines.agent.host import Host
 from chaos.machines.agent.processes import Process
 from chaos.machines.bridge import Bridged
 from chaos.machines.linux import Linux, Victim
+from chaos.machines.loop_disks import LoopDisks
 from chaos.machines.registry import own_machines
 from cluster import runtime
 from cluster.gameday.machines.database import Call, Database
@@ -86,10 +88,8 @@ class Deployed(Database, Linux):
         return self.cluster.topology.region_of(self.nodes[node].az)
 
 
-class ClusterMachine(Deployed, Bridged):
-    """On this host, in containers or in namespaces."""
-
-    name = "cluster"
+class BridgedCluster(Deployed, Bridged):
+    """In containers or in namespaces, on one host or on several."""
 
     def host_of(self, node: str) -> Host:
         return self.cluster.host_of(node)
@@ -125,6 +125,20 @@ class ClusterMachine(Deployed, Bridged):
             return {}
         targets = {node: self.address(node) for node in nodes[:PROBES_MAX]} | self._canaries(nodes)
         return dict(zip(targets, self.probe([Link(source, *target) for target in targets.items()]), strict=True))
+
+
+class ClusterMachine(BridgedCluster, LoopDisks):
+    """On this host, where the images of its disks are, too."""
+
+    name = "cluster"
+
+    def image_directory(self) -> Path:
+        return self.cluster.state_dir / "disks"
+
+    def disk_root(self, node: str) -> Sequence[int]:
+        """Nodes run as the user who started the cluster."""
+        directory = self.cluster.state_dir.stat()
+        return directory.st_uid, directory.st_gid, 0o755
 
 
 def machine_of(cluster: Cluster) -> Deployed:

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Protocol
 
-from blackstart.capabilities import READ_BYTES_MAX, CutMode, Damage, Disk, Kill, Link, Network, Power
+from blackstart.capabilities import READ_BYTES_MAX, CutMode, Damage, Disk, Kill, Link, Network
 from blackstart.change import Change, Effect, Lease, step
 from blackstart.machine import MachineNode
 from blackstart.nodes import CLIENT, NodeRef, Pair, zones_within
 from chaos.faults.kind import Kind, Simulated
 from chaos.faults.simulator import Simulator
+from chaos.machines.disposable import Disposable
 from cluster.gameday.machines.database import LOG, OBJECTS, PAGES, Call, Database
 from reports.phrases import counted
 
@@ -55,7 +56,7 @@ def _injector_of(kind: type[Kind[Any]]) -> Injector | None:
     return next((injectors[base] for base in kind.__mro__ if base in injectors), None)
 
 
-class SimulatedMachine(Database, Simulator, Kill, Power, Network, Disk):
+class SimulatedMachine(Database, Simulator, Kill, Disposable, Network, Disk):
     """The machine that injects faults into simulated nodes. With ``canaries``, these are in its network too."""
 
     name = "simulator"
@@ -226,6 +227,35 @@ class SimulatedMachine(Database, Simulator, Kill, Power, Network, Disk):
                 self.files(one.node).damage(one)
 
         return Change(apply)
+
+    def disk_identity(self, node: str) -> Hashable:
+        return self.sim.nodes[node].disk.memory
+
+    def replace_disks(self, nodes: Sequence[str]) -> Change:
+        def apply() -> Undo:
+            for node in nodes:
+                self._replace_disk(node)
+            # A node that its old disk made exit had no power cut, whose end would start it.
+            return lambda: self.start([node for node in nodes if self.sim.nodes[node].state == "exited"])
+
+        return self.reversible(apply)
+
+    def _replace_disk(self, node: str) -> None:
+        from cluster.store.memory import MemoryLogDirectory, MemoryPageFiles
+
+        disk = self.sim.nodes[node].disk
+        has_timed_syncs = disk.memory.sync_time is not None
+        disk.wipe()
+        disk.time_syncs(has_timed_syncs)
+        if (kept := self.sim.kept_of(node)) is None:
+            return
+        # Otherwise the next start of an embedded cluster would bring the old disk back, and lose the new one.
+        for copies in kept:
+            for name, _ in copies.load():
+                copies.remove(name)
+        log, pages = kept
+        disk.memory.log = MemoryLogDirectory(disk.memory, log)
+        disk.memory.pages = MemoryPageFiles(disk.memory, pages)
 
 
 class SimFiles:

@@ -15,7 +15,7 @@ from blackstart.errors import PlatformError
 from chaos.machines import nft
 from chaos.machines.agent.host import Host, HostError
 from chaos.machines.linux import for_each
-from cluster.gameday.machines.cluster import ClusterMachine
+from cluster.gameday.machines.cluster import BridgedCluster
 from cluster.runtime.docker import container_of
 from cluster.runtime.swarm.cluster import SwarmCluster
 
@@ -25,7 +25,7 @@ REVERT_S = 60.0
 EXPIRED = "an engine reverted the fault early: it had not heard from the controller for longer than the lease"
 
 
-class SwarmMachine(ClusterMachine):
+class SwarmMachine(BridgedCluster):
     name = "engines"
     cluster: SwarmCluster
 

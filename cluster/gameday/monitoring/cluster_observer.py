@@ -19,8 +19,8 @@ from cluster.gameday.watch import Watcher
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
 from cluster.runtime.state import load
+from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
-from loadgen.table import Admin, TableFailed, ensure_table
 from reports.phrases import distinct
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
 

@@ -9,6 +9,8 @@ from blackstart.errors import InputError
 from chaos.actions import Planned
 from chaos.faults.registry import faults
 from chaos.faults.simulator import refusal_by
+from chaos.machines.disposable import Disposable
+from chaos.nemesis.nemesis import NO_OVERRIDE
 from chaos.playbook import Playbook
 from cluster.gameday.machines.cluster import ClusterMachine
 from cluster.gameday.machines.simulated import SimulatedMachine
@@ -43,6 +45,15 @@ def refuse_unprobeable(playbook: Playbook, runtime: str | None) -> None:
             raise InputError(f"the probe '{probe.name}' needs the real clock", hint="Take --runtime embedded.")
 
 
+def refuse_unsaturable(playbook: Playbook, runtime: str | None) -> None:
+    """Raise :class:`InputError` for the lesson ``latency`` in the simulator."""
+    if playbook.verify.lesson == "latency" and runtime == "simulated":
+        raise InputError(
+            "the simulator cannot show latency up to saturation: its nodes compute in no time",
+            hint="Play it with --runtime docker or local.",
+        )
+
+
 def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
     """Raise :class:`InputError` for ``deploy``, ``grow`` and ``release``: a multi-engine cluster's nodes are fixed."""
     found = [f"'{action.name}' ({action.kind})" for action in actions if action.kind in ("deploy", "grow")]
@@ -52,6 +63,13 @@ def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
         raise InputError(
             f"zones on several engines cannot have {', '.join(found)}", hint="Take a topology without 'engines'."
         )
+
+
+def refuse_elsewhere(actions: Iterable[Planned]) -> None:
+    """Raise :class:`InputError` for a fault that is not for nodes on other machines: it would destroy a disk there."""
+    for action in actions:
+        if (fault := faults().get(action.kind)) and Disposable in fault.requires:
+            raise InputError(f"'{action.name}' is refused: {action.kind} {fault.restriction}", hint=NO_OVERRIDE)
 
 
 def refuse_unplayable(actions: Sequence[Planned], runtime: str | None) -> None:

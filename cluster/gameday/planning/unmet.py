@@ -7,8 +7,8 @@ from chaos.faults.fields import TABLE
 from chaos.playbook.actions import FaultAction
 from chaos.playbook.model import Playbook
 from cluster.core.api_faults import KINDS
+from loadgen.dynamodb.translate import API
 from loadgen.profiles import profile_named
-from loadgen.translate import API
 
 
 def unmet(action: Planned, playbook: Playbook) -> list[str]:

@@ -74,8 +74,8 @@ def mistakes(deployments: Mapping[int, tuple[str, DeployOptions]]) -> Iterator[t
 class DeployAction(SystemAction):
     """Deploys a release to the targets in waves, and rolls it back if clients are affected. Its duration varies."""
 
-    undone: ClassVar = "nothing: a release stays unless its alarms or limits take it back"
-    open_ended: ClassVar = True
+    undone: ClassVar[str] = "nothing: a release stays unless its alarms or limits take it back"
+    open_ended: ClassVar[bool] = True
 
     action: Literal["deploy"]
     targets: str = Field(pattern=NAME_PATTERN, description="a name from 'targets'")

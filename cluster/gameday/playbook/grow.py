@@ -28,9 +28,9 @@ class GrowOptions(Strict):
 class GrowAction(SystemAction):
     """Storage nodes are added, and stay. Later faults of their zone or rack hit them, too."""
 
-    undone: ClassVar = "nothing: the nodes stay"
-    open_ended: ClassVar = True
-    builds_up: ClassVar = True
+    undone: ClassVar[str] = "nothing: the nodes stay"
+    open_ended: ClassVar[bool] = True
+    builds_up: ClassVar[bool] = True
 
     action: Literal["grow"]
     for_: Duration = Field(default=20.0, description="by when each must hold a replica")

@@ -25,9 +25,9 @@ class RestoreOptions(Strict):
 class RestoreAction(SystemAction):
     """Restores the load's table into a new one, whose items are checked against the load's history."""
 
-    undone: ClassVar = "nothing: it makes a new table"
-    open_ended: ClassVar = True
-    builds_up: ClassVar = True
+    undone: ClassVar[str] = "nothing: it makes a new table"
+    open_ended: ClassVar[bool] = True
+    builds_up: ClassVar[bool] = True
 
     action: Literal["restore"]
     for_: Duration = Field(description="how soon the new table must serve; at least 1s")

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
-from pydantic import Field, field_validator, model_validator
+from pydantic import Field, field_validator
 
 from blackstart._shared.documents.problems import suggest
-from blackstart.nodes import NodeRef
-from blackstart.options import Strict
-from chaos.actions import Planned, SystemAction
-from chaos.faults.fields import TABLE, Duration, TableName
+from blackstart.errors import InputError
+from blackstart.nodes import CLIENT, NodeRef
+from chaos.actions import Planned
+from chaos.faults.fields import TABLE, TableName
+from chaos.playbook import rehearsals
+from loadgen.dynamodb.surges import EVERYWHERE, Surge, is_within
 from loadgen.profiles import PROFILES
-from loadgen.surges import EVERYWHERE, Surge, is_within
 
 if TYPE_CHECKING:
     from blackstart._shared.documents.tree import Document
@@ -23,11 +24,9 @@ if TYPE_CHECKING:
 SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if not profile.workload)
 
 
-class SurgeOptions(Strict):
+class SurgeOptions(rehearsals.SurgeOptions):
     """Options of a traffic surge: the extra request rate, and the table or partition that receives it."""
 
-    rate: float = Field(gt=0, le=100_000, description="operations a second on top of the load's")
-    ramp: Duration = Field(default=0.0, description="time to rise from zero to the full rate")
     table: TableName = Field(default=TABLE, description="load, or one of load.neighbours")
     partition: int | None = Field(
         default=None,
@@ -41,6 +40,9 @@ class SurgeOptions(Strict):
     distribution: Literal["uniform", "zipfian", "hot"] = Field(
         default="uniform", description="of its keys; hot: nine in ten operations on one key in a hundred"
     )
+    to_saturation: bool = Field(
+        default=False, description="the ramp is meant to outgrow the cluster; needs verify.lesson: latency"
+    )
 
     @field_validator("profile")
     @classmethod
@@ -50,23 +52,16 @@ class SurgeOptions(Strict):
         return value
 
 
-class SurgeAction(SystemAction):
-    """More traffic for a while: on the load's table, on one range of its keys, or on another table."""
+class SurgeAction(rehearsals.SurgeAction):
+    """More traffic for a while. On our database: on the load's table, on one range of its keys, or on another table."""
 
-    undone: ClassVar = "nothing: the load's drivers end it by their schedule"
-    builds_up: ClassVar = True
-
-    action: Literal["surge"]
-    for_: Duration = Field(description="how long; at least 3s")
     with_: SurgeOptions
 
-    @model_validator(mode="after")
-    def long_enough(self) -> SurgeAction:
-        if self.for_ < max(3.0, self.with_.ramp):
-            raise ValueError("a surge must last at least 3s, and as long as its ramp")
-        return self
-
     def complete(self, planned: Planned, nodes: Sequence[NodeRef]) -> Planned:
+        if not any(node.role == CLIENT for node in nodes):  # a user's system
+            if ours := sorted(self.with_.model_dump(exclude_defaults=True, by_alias=True).keys() - {"rate", "ramp"}):
+                raise InputError(f"'{planned.name}': '{ours[0]}' is for a surge on Blackstart's own database")
+            return super().complete(planned, nodes)
         return planned._replace(
             targets=(f"table {self.with_.table}",), options=self.with_.model_dump(exclude={"table"})
         )
@@ -115,6 +110,8 @@ def surge_problems(playbook: Playbook, document: Document) -> Iterator[str]:
         if action.name and action.name in names:
             yield f"{document.where(('method', index, 'name'))}: another surge has this name"
         names.add(action.name)
+        if options.to_saturation and (playbook.verify.lesson != "latency" or not options.ramp):
+            yield f"{document.where((*place, 'to-saturation'))}: needs a ramp, and verify: {{lesson: latency}}"
         if options.table not in load.tables:
             yield f"{document.where((*place, 'table'))}: {_no_table(options.table, load)}"
         elif (options.partition or 0) > (partitions := load.tables[options.table].partitions):

@@ -7,14 +7,19 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.gameday.reports import elections, failover, partitions, replacements, splits, throttling
+from blackstart.system import Summary
+from cluster.gameday.reports import elections, failover, lessons, partitions, replacements, splits, throttling
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
+from reports.rundir.logs import LogLine
 from reports.system_report import Failover, Sections, SystemReport
 
 if TYPE_CHECKING:
     from reports.render.charts import Axis
 
 NODE_EVENTS = (*failover.TOLD, *elections.TOLD, *replacements.TOLD, *splits.TOLD)
+ROUTINE_EVENTS = ("lookups", "archived")
+"""They come too seldom to show before the first fault of a short run, and would then pass for unusual."""
+COMMON_FIELDS = ("t", "boot", "wall", "node", "event")
 
 
 class DatabaseReport(SystemReport):
@@ -53,6 +58,25 @@ class DatabaseReport(SystemReport):
 
     def key_ranges(self) -> Mapping[str, str]:
         return {place.name: place.keys for place in self._places.values()}
+
+    def group_name(self, group: str) -> str:
+        return partitions.name_of(group, self._places)
+
+    def log_lines(self) -> list[LogLine]:
+        lines = []
+        for event in read_node_events(self.run.nodes, None, self.run.start_boot_s):
+            name = str(event.get("event"))
+            if name in ROUTINE_EVENTS:
+                continue
+            fields = {key: value for key, value in event.items() if key not in COMMON_FIELDS}
+            if "group" in fields:
+                fields["group"] = self.group_name(str(fields["group"]))
+            text = " ".join([name, *(f"{key}={value}" for key, value in fields.items())])
+            lines.append(LogLine(event["t"], str(event.get("node", "")), text, name))
+        return lines
+
+    def summary(self, verdict: Verdict) -> Summary:
+        return lessons.summary(self, verdict)
 
     def sections(self, verdict: Verdict, axis: Axis) -> Sections:
         from cluster.gameday.reports.sections import render_sections  # a verdict alone needs no templates

@@ -139,7 +139,7 @@ def with_chains(
     if not any(event.get("event") == "copies" for event in events):
         return list(recoveries)
     known = places(events)
-    found = _partitions(events, load, start_ns, known)
+    found = recorded_partitions(events, load, start_ns, known)
     by_name = {fault.name: fault for fault in faults}
     return [_with_chains(recovery, by_name[recovery.fault], faults, found, known) for recovery in recoveries]
 
@@ -303,7 +303,7 @@ def write_outages(
 ) -> list[tuple[float, float]]:
     """Every time without an acknowledged write, whatever its cause: by partition, or where the run recorded none, by
     slice of the key space. One that never ended lasts until the last scheduled write."""
-    found = _partitions(events, load, start_ns, places(events)).values()
+    found = recorded_partitions(events, load, start_ns, places(events)).values()
     if not any(partition.due for partition in found):
         return write_gaps(load, start_ns, slices)
     outages = []
@@ -316,9 +316,10 @@ def write_outages(
 # --- what the run recorded --------------------------------------------------------------------------------------------
 
 
-def _partitions(
+def recorded_partitions(
     events: Sequence[Event], load: Sequence[Operation], start_ns: int, known: Mapping[str, PartitionRange]
 ) -> dict[str, RecordedPartition]:
+    """The timeline of each replication group, by its name."""
     found: dict[str, RecordedPartition] = {}
     states: dict[str, list[Event]] = {}
     for event in events:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache
 from pathlib import Path
 
 from jinja2 import Environment, FileSystemLoader
+from markupsafe import Markup
 
 from cluster.gameday.reports import elections, partition_chart
 from cluster.gameday.reports.deployments import stories
 from cluster.gameday.reports.scrubbed import scrubbed
-from reports.render import page
+from reports.phrases import counted, listed
+from reports.render import layout
 from reports.render.charts import Axis
+from reports.render.layout import Section
 from reports.rundir import Event, Verdict
 from reports.system_report import Sections, SystemReport
 
@@ -21,27 +24,66 @@ TEMPLATES = Path(__file__).with_name("templates")
 
 @cache
 def _environment() -> Environment:
-    return page.environment().overlay(loader=FileSystemLoader(TEMPLATES))
+    return layout.environment().overlay(loader=FileSystemLoader(TEMPLATES))
 
 
-def _render(template: str, **values: object) -> str:
-    return _environment().get_template(f"{template}.html.j2").render(**values)
+def _html(template: str, **values: object) -> Markup:
+    return Markup(_environment().get_template(f"{template}.html.j2").render(**values))
 
 
 def render_sections(report: SystemReport, node_events: Sequence[Event], verdict: Verdict, axis: Axis) -> Sections:
-    chart = _render("partitions", partition_chart=partition_chart.chart(report.events, node_events, axis))
-    deployments = _render("deployments", deployments=stories(report.events, report.load, report.start_ns))
-    leaders = _render(
+    sections = [
+        *_partitions(report, node_events, axis),
+        *_deployments(report),
+        *_leaders(report, verdict),
+        *_replacements(verdict),
+        *_scrub(report),
+    ]
+    return Sections(sections, (TEMPLATES / "partitions.css").read_text())
+
+
+def _partitions(report: SystemReport, node_events: Sequence[Event], axis: Axis) -> Iterator[Section]:
+    chart = partition_chart.chart(report.events, node_events, axis)
+    if chart is not None:
+        heading = "Partitions were split, moved or throttled"
+        yield Section("partitions", "Partitions", heading, _html("partitions", chart=chart), always_open=True)
+
+
+def _deployments(report: SystemReport) -> Iterator[Section]:
+    deployments = stories(report.events, report.load, report.start_ns)
+    if deployments:
+        outcomes = [f"{story.last['release']} {story.last['state'].replace('-', ' ')}" for story in deployments]
+        body = _html("deployments", deployments=deployments)
+        yield Section("deployments", "Deployments", f"Deployments: {listed(outcomes)}", body, always_open=True)
+
+
+def _leaders(report: SystemReport, verdict: Verdict) -> Iterator[Section]:
+    changes = verdict.elections
+    if changes is None:
+        return
+    heading = f"Leaders changed {counted(len(changes), 'time')}"
+    if needless := sum(change.needless for change in changes):
+        heading += f", {needless} of them without a known cause"
+    body = _html(
         "leaders",
-        verdict=verdict,
-        elections=verdict.elections,
-        elections_by_cause=elections.by_cause(verdict.elections or ()),
+        elections=changes,
+        elections_by_cause=elections.by_cause(changes),
         cause_of=elections.in_words,
         ranges=report.key_ranges(),
     )
-    return Sections(
-        after_timeline=chart + deployments,
-        after_faults=leaders,
-        after_checks=_render("scrub", scrub=scrubbed(report.run)),
-        style=(TEMPLATES / "partitions.css").read_text(),
-    )
+    yield Section("leaders", "Leaders", heading, body)
+
+
+def _replacements(verdict: Verdict) -> Iterator[Section]:
+    if verdict.replacements:
+        heading = f"The control plane began to replace {counted(len(verdict.replacements), 'replica')}"
+        yield Section("replacements", "Replacements", heading, _html("replacements", replacements=verdict.replacements))
+
+
+def _scrub(report: SystemReport) -> Iterator[Section]:
+    scrub = scrubbed(report.run)
+    if scrub is None or not scrub.rows:
+        return
+    differing = sum(any(cell.tone == "failed" for cell in (*row.cells, row.archive)) for row in scrub.rows)
+    heading = f"The scrub found a difference in {differing or 'none'} of {counted(len(scrub.rows), 'partition')}"
+    yield Section("scrub", "Scrub", heading, _html("scrub", scrub=scrub), always_open=bool(differing))

@@ -88,6 +88,8 @@ class FaultsByHand:
         self._standing: dict[str, ManualEntry] = {}
         self._ended = False
         """Whether a fault ended since the last injection."""
+        self._has_lost_disks = False
+        """Whether such a fault left a node without its replicas."""
 
     def include(self, added: Sequence[Peer]) -> None:
         """Register nodes that were added to the cluster as possible targets of faults."""
@@ -109,6 +111,9 @@ class FaultsByHand:
         if self._ended:
             self._condition.wait_until_whole(SETTLE_S, self._away())
             self._ended = False
+        if self._has_lost_disks:  # the guard needs a view that is newer than the loss
+            self._watch.wait_for(lambda view: not view.lost, FIRST_VIEW_S)
+            self._has_lost_disks = False
         self._look()
         fault_id, standing, effect = inject_ad_hoc(playbook, plan, self._nemesis, self._watch, self._ledger)
         action, lasting_s = standing.action, playbook.safety.lease
@@ -142,6 +147,7 @@ class FaultsByHand:
     def _end(self, fault_id: str) -> InForce:
         entry = self._standing.pop(fault_id)
         self._ended = True
+        self._has_lost_disks |= bool(entry.standing.harm.hurt)
         entry.standing.fault.heal()
         return entry.fault
 

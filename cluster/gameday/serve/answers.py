@@ -26,7 +26,7 @@ COUNTS: Final = ("matched", "chosen", "hit")
 
 
 class WantedAnswer(msgspec.Struct, forbid_unknown_fields=True):
-    """Which requests get an API fault, and how; see 'Faults of the API' in ``docs/playbooks.md``."""
+    """Which requests get an API fault, and how; see 'Faults of the API' in ``docs/reference/playbooks.md``."""
 
     what: str
     access_key: str = ""

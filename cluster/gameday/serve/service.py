@@ -40,6 +40,7 @@ from cluster.sim.collector import rare_collections
 from cluster.sim.deploy import grow, start
 from cluster.sim.objects import ROLE
 from cluster.sim.simulation import ConditionNotMet, NodeBug
+from cluster.store.memory import DISK_BYTES
 
 if TYPE_CHECKING:
     from cluster.gameday.plants import Planted
@@ -65,6 +66,8 @@ COLLECT_EVERY_S: Final = 120.0
 """Every closed connection leaves cyclic garbage, too."""
 COLLECT_AFTER_S: Final = 3.0
 """Until a second collection, for the replicas that reports and the archiver still held at the first."""
+ARCHIVE_BYTES: Final = 64 << 30
+"""The most that a topology allows: the machine's memory ends first."""
 LIMITS: Final = Limits(
     log_segment_bytes=2 << 20, checkpoint_log_bytes=1 << 20, tail_step_bytes=64 << 10, tail_steps=8,
     checkpoint_s=1.0, flush_bytes=1 << 20, cache_bytes=2 << 20, open_trees=32, new_partitions_per_s=0,
@@ -152,7 +155,8 @@ class Service:
         configs = [load(record.config_of(name).read_bytes()) for name in record.nodes]
         replace = msgspec.structs.replace
         self._configs = [replace(it, limits=replace(LIMITS, memory_bytes=it.limits.memory_bytes)) for it in configs]
-        start(sim, self._run_node, self._configs)
+        storage_bytes = max(DISK_BYTES, record.topology.disks.storage)  # earlier releases may have stored that much
+        start(sim, self._run_node, self._configs, {"storage": storage_bytes, ROLE: ARCHIVE_BYTES})
         for node in sim.nodes.values():
             node.disk.time_syncs(False)
         # Time is virtual until go_live(), so elections and an earlier process's leases cause no real wait.

@@ -8,10 +8,10 @@ from types import ModuleType
 from typing import Any, Final
 
 from blackstart._shared.web.responses import Response
-from canaries.alarm_board import AlarmBoard, alarm_of
-from canaries.availability import OVERDUE, RECORD_S, overdue_after
-from canaries.plan import STEPS, Round, Rounds
-from canaries.probing import ProbeRecorder
+from canaries.alarms.availability import OVERDUE, RECORD_S, overdue_after
+from canaries.alarms.board import AlarmBoard, alarm_of
+from canaries.dynamodb.plan import STEPS, Round, Rounds
+from canaries.dynamodb.probing import ProbeRecorder
 from chaos.engine.canary import open_board
 from chaos.faults.fields import TABLE
 from chaos.playbook.model import CanarySpec
@@ -20,7 +20,7 @@ from cluster.gameday.sending import Send, perform
 from cluster.gameday.simulated.clock import HostClock
 from cluster.sim.client import SimClient
 from cluster.sim.simulation import Simulation
-from loadgen.recording import Exchange
+from loadgen.dynamodb.recording import Exchange
 from reports.rundir import Probe, ProbeLog, RunDir
 from reports.rundir.events import Emit
 

@@ -63,7 +63,7 @@ class VirtualTime:
     def __init__(self, sim: Simulation, stop: StopRequest) -> None:
         self._sim = sim
         self._stop = stop
-        self._look: Callable[[], None] = lambda: None
+        self._looks: list[Callable[[], None]] = []
 
     def begin(self, run: RunDir) -> tuple[RunDir, RunLog]:
         return RunDir(run.path, START_BOOT_S), VirtualLog(run.events, self._sim)
@@ -78,7 +78,8 @@ class VirtualTime:
     def _sleep_until(self, end: float) -> None:
         while self._sim.now < end - 1e-9:
             self._advance(min(LOOK_S, end - self._sim.now))
-            self._look()
+            for look in self._looks:
+                look()
 
     def _advance(self, seconds: float) -> None:
         end = self._sim.now + seconds
@@ -107,5 +108,5 @@ class VirtualTime:
                 heapq.heappush(due, (moment, asked, work))
 
     def keep_looking(self, look: Callable[[], None]) -> Callable[[], None]:
-        self._look = look
+        self._looks.append(look)
         return lambda: None

@@ -10,8 +10,8 @@ from cluster.gameday.evidence.stream import FINISH_S
 from cluster.gameday.simulated.clock import HostClock
 from cluster.gameday.simulated.traffic import ANSWER_S, SimTraffic
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
-from loadgen.streams.consumer import Call, Json
-from loadgen.streams.recording import Recording
+from loadgen.dynamodb.streams.consumer import Call, Json
+from loadgen.dynamodb.streams.recording import Recording
 from reports.rundir import RunDir
 
 

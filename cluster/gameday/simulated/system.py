@@ -120,6 +120,7 @@ class SimulatedSystem(DynamoSystem):
             format=self.fleet.original.reads,
             capacity=topology.limits,
             regions=topology.told_regions(),
+            disks={role: topology.disk_bytes(role) for role in ("storage", "archive")},
         )
         self.traffic = self._make_clients(peers)
         count = len(topology.nodes())

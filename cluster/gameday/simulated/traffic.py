@@ -1,7 +1,7 @@
 """The load of a simulated game day: the pure plans and arrivals of :mod:`loadgen`, over simulated HTTP to the routers.
 
-It mirrors a load driver (:mod:`loadgen.session`): each zone's users take arrivals from an open-loop schedule. A user
-sends one operation at a time, records it before sending, and retries only with ``load.retries``.
+It mirrors a load driver (:mod:`loadgen.dynamodb.session`): each zone's users take arrivals from an open-loop schedule.
+A user sends one operation at a time, records it before sending, and retries only with ``load.retries``.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from blackstart._shared.web.responses import Response
-from canaries.plan import STEPS
+from canaries.dynamodb.plan import STEPS
 from chaos.engine.load_window import within
 from chaos.faults.fields import TABLE
 from chaos.playbook.model import LoadSpec
@@ -28,13 +28,13 @@ from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 from cluster.sim.loop import finish
 from cluster.sim.simulation import Simulation
 from loadgen.arrivals import Arrivals, Offered, arrival_times
-from loadgen.endpoints import Endpoints
-from loadgen.plan import OperationStream, PlannedOperation, sweep
+from loadgen.dynamodb.endpoints import Endpoints
+from loadgen.dynamodb.plan import OperationStream, PlannedOperation, sweep
+from loadgen.dynamodb.recording import LoadRecorder
+from loadgen.dynamodb.schema import LATER_S, later_body, table_body
+from loadgen.dynamodb.surges import Mix, Surge, divided, shape_of
+from loadgen.dynamodb.translate import API, RecordedOutcome, teach
 from loadgen.profiles import profile_named
-from loadgen.recording import LoadRecorder
-from loadgen.schema import LATER_S, later_body, table_body
-from loadgen.surges import Mix, Surge, divided, shape_of
-from loadgen.translate import API, RecordedOutcome, teach
 from reports.rundir import HistoryWriter, RunDir
 from reports.rundir.events import Emit
 

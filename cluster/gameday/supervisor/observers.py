@@ -15,7 +15,7 @@ import yaml
 
 from blackstart._shared.web.client import exchange
 from blackstart.errors import InputError, PlatformError
-from canaries.alarms import ZONE
+from canaries.alarms.evaluation import ZONE
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard
 from chaos.machines import state_dir

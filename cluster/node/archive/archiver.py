@@ -31,7 +31,6 @@ from cluster.core.splits import lineage
 from cluster.node import calls
 from cluster.node.archive.holes import Holes
 from cluster.node.archive.lane import ArchiveLane, Segment
-from cluster.node.archive.missing_log import MissingLogReader
 from cluster.node.archive.reader import ChainReader
 from cluster.node.archive.reference import place_of
 from cluster.node.archive.spool import Spool
@@ -98,7 +97,6 @@ class Archiver:
         """Groups that keep log beyond their tails for the archive. Idle ones get no share of the limit."""
         host.on_gone.append(self._holding.discard)
         self.holes = Holes(host, store, self._lanes)
-        MissingLogReader(host, store)
         host.trees.trim = self.trim
         host.archived = self._archived
         host.archive_soon = self._wake.set

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from cluster.core import archive
+from cluster.core.capacity.room import FOR_OLD_LOG
 from cluster.core.paxos.messages import Entry
-from cluster.node.replicas.log_keeper import FREE_TO_STAY
 from cluster.world import World
 
 _NAME = re.compile(r"spool\+(.+)\+([0-9]+)\+([0-9]+)\+([0-9]+)")
@@ -72,7 +72,7 @@ class Spool:
         """Delete spool files that are no longer needed, then the newest ones while the disk is short of space."""
         for piece in [piece for piece in self._pieces if not is_needed(piece)]:
             await self._remove(piece)
-        while self._pieces and (space := self._world.log.space()).free < FREE_TO_STAY * space.size:
+        while self._pieces and (space := self._world.log.space()).free < FOR_OLD_LOG * space.size:
             piece = self._pieces[-1]
             self._world.event("spool-dropped", group=piece.group, first=piece.first, last=piece.last, why="no room")
             await self._remove(piece)

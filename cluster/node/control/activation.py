@@ -35,7 +35,7 @@ class Activation:
         if before < NEWEST:
             if unready := await self._unready():
                 raise RpcError("unready", unready)
-            await self._state.commit(format=NEWEST)
+            await self._record(NEWEST)
             self._state.world.event("format-activated", format=NEWEST, before=before)
         nodes = [peer.name for peer in self._state.config.peers if peer.role in ("storage", "autoadmin")]
         return {"before": before, "format": NEWEST, "pending": await self._raise(nodes)}
@@ -44,10 +44,13 @@ class Activation:
         """Raise the format of disks that nobody has told yet."""
         state = self._state
         if state.acting().format < state.host.format:  # a new cluster, which began with it
-            await state.commit(format=state.host.format)
+            await self._record(state.host.format)
         wanted = state.acting().format
         if wanted > OLDEST:
             await self._raise([r.node for r in state.fleet.alive() if self._raised.get(r.node) != (r.disk, wanted)])
+
+    async def _record(self, format: int) -> None:
+        await self._state.revise(lambda catalog: {"format": format} if catalog.format < format else {})
 
     async def _unready(self) -> dict[str, str]:
         """Return the nodes not known to read the newest data format, each with the reason."""

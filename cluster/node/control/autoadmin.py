@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from cluster.api import OPERATIONS
 from cluster.api.export_filters import FILTERED_EXPORT
@@ -28,6 +28,7 @@ from cluster.node.control.capacity.balancer import Balancer
 from cluster.node.control.capacity.introductions import Introductions
 from cluster.node.control.capacity.throughput import Throughput
 from cluster.node.control.catalog import SYSTEM_GROUP, Catalog, GroupRecord
+from cluster.node.control.concurrency import in_turn
 from cluster.node.control.drains import Drains
 from cluster.node.control.failed_nodes import FailedNodes
 from cluster.node.control.index_lifecycle import IndexLifecycle
@@ -54,6 +55,16 @@ if TYPE_CHECKING:
 LOOP_S = 0.5
 FEW_GROUPS = 100
 PLACEMENT_MAX_S = 5.0
+
+
+class Part(Protocol):
+    """One concern of the control loop."""
+
+    async def step(self) -> None: ...
+
+
+async def _step(*parts: Part | None) -> None:
+    await in_turn(filter(None, parts), lambda part: part.step())
 
 
 class AutoAdmin:
@@ -145,15 +156,15 @@ class AutoAdmin:
 
     async def _act(self) -> None:
         replica = self._host.replicas.get(SYSTEM_GROUP)
+        if self.state.catalog is not None and not self.state.is_in_term():
+            self.state.catalog = None
+            self._world.event("control-plane-stopped", why="lost the system group's lease")
         if replica is None or not replica.serving:
             self._restoration.awaits = False  # whoever leads says so
-            if self.state.catalog is not None:
-                self.state.catalog = None
-                self._world.event("control-plane-stopped", why="lost the system group's lease")
             return
         catalog = self.state.catalog
         if catalog is None:
-            rows = await replica.rows_all()
+            rows = await self.state.read_rows(replica)
             if replica.damaged:
                 return  # the lease is given up, and another one acts
             self._restoration.awaits = self._restoration.is_due(Catalog(rows))
@@ -163,22 +174,14 @@ class AutoAdmin:
             self._acting_since = self._world.now()
             self._world.event("control-plane-acting", version=catalog.version)
         if SYSTEM_GROUP not in catalog.groups:
-            await self._record_system_group()
+            await self.state.revise(self._system_group)
         await self._activation.step()
         self._access.step()
-        await self._shapes.step()
-        await self._indexes.step()
-        await self._streams.step()
-        await self._tables.step()
-        if self._global is not None:
-            await self._global.step()
-        await self.splits.step()
-        await self._throughput.step()
+        await _step(self._shapes, self._indexes, self._streams, self._tables, self._global)
+        await _step(self.splits, self._throughput)
         if self._is_placement_due(catalog):
             self._placed_at = self._world.now()
-            await self._leaders.step()
-            await self._repair.step()
-            await self._balancer.step()
+            await _step(self._leaders, self._repair, self._balancer)
         await self.state.push_map_if_due()
 
     def _is_placement_due(self, catalog: Catalog) -> bool:
@@ -188,8 +191,8 @@ class AutoAdmin:
             return True
         return any(group.swap for group in catalog.groups.values())
 
-    async def _record_system_group(self) -> None:
-        """Record the system group's members in the catalog, once each has reported which disk it is on."""
+    def _system_group(self, catalog: Catalog) -> dict[str, Any]:
+        """Return the change that records the system group's members, once each has reported which disk it is on."""
         config = self._host.replicas[SYSTEM_GROUP].group.config
         # One that is away at this moment may be a learner, with log replicas in its place.
         members = sorted(member for member in config.members() if not member.log_only)
@@ -197,12 +200,12 @@ class AutoAdmin:
         # A report may be older than the replica: only one that stays away is taken for lost.
         patient = self._world.now() - self._acting_since < GIVEN_UP_AFTER_S
         if patient and any(p is not None and not p.disk for p in placed):
-            return
-        if all(p is not None for p in placed):
-            next_replica = max(m.replica for m in members) + 1
-            known = tuple(p for p in placed if p is not None)
-            record = GroupRecord(SYSTEM_GROUP, "", b"", b"", known, next_replica)
-            await self.state.commit(groups=(record,))
+            return {}
+        if any(p is None for p in placed):
+            return {}
+        next_replica = max(m.replica for m in members) + 1
+        known = tuple(p for p in placed if p is not None)
+        return {"groups": (GroupRecord(SYSTEM_GROUP, "", b"", b"", known, next_replica),)}
 
     # --- what others ask ---
 

@@ -29,7 +29,7 @@ CALL_TIMEOUT_S = 0.5
 ARCHIVE_WAIT_S = 10.0
 """A region whose archive does not answer for so long begins without having asked it."""
 
-EMPTY, INITIAL, USED, RECOVERING = "empty", "initial", "used", "recovering"
+EMPTY, INITIAL, USED = "empty", "initial", "used"
 
 
 class Bootstrap:
@@ -89,8 +89,6 @@ class Bootstrap:
         return self._left_replicas()  # by now they have reported
 
     def _state(self) -> str:
-        if not self._host.recovered.is_set():  # its replica may be on the disk, with votes
-            return RECOVERING
         replica = self._host.replicas.get(SYSTEM_GROUP)
         if replica is None:
             return EMPTY
@@ -126,9 +124,7 @@ class Bootstrap:
     async def _create(self, sender: str, params: object) -> None:
         if sender != self._admins[0].name:
             raise RpcError("forbidden", "only the first control-plane node founds the system group")
-        if (state := self._state()) == RECOVERING:
-            raise RpcError("not-ready", "this node is still reading its disk")
-        if state != EMPTY:
+        if self._state() != EMPTY:
             return
         members = tuple(Member(n, p.name, p.az, p.rack) for n, p in enumerate(self._admins, start=1))
         mine = next(member for member in members if member.node == self._config.name)

@@ -6,7 +6,7 @@ receivers refuse an older one, so that a plan that was overtaken can never be ap
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -137,6 +137,15 @@ class SplitRecord(msgspec.Struct, frozen=True):
     """``size`` or ``consumption``, or ``asked``."""
 
 
+Record = TableRecord | GroupRecord | DrainRecord | SplitRecord | Stream | Job | RecoveryWindow | Replication
+"""A row of the catalog. The object stands for one version of the row in one term: each write, and each load of the
+catalog, decodes a new object."""
+
+
+class Conflict(Exception):
+    """A change of the catalog was refused, because a record that it had read has changed since."""
+
+
 _split = msgspec.json.Decoder(SplitRecord)
 _replication = msgspec.json.Decoder(Replication)
 _stream = msgspec.json.Decoder(Stream)
@@ -223,23 +232,36 @@ class Catalog:
         """Encode one catalog change as rows. Pass them to :meth:`take` once they are committed."""
         rows: list[Write] = [(VERSION_KEY, str(self.version + 1).encode()), *access]
         rows += [(FORMAT_KEY, str(format).encode())] if format is not None else []
-        rows += [(b"table/" + table.name.encode(), _encode(_written(table))) for table in tables]
-        rows += [(b"group/" + group.group.encode(), _encode_group(group)) for group in groups]
+        rows += [(_key(table), _encode(_written(table))) for table in tables]
+        rows += [(_key(group), _encode_group(group)) for group in groups]
         rows += [(b"table/" + name.encode(), None) for name in drop_tables]
         rows += [(b"group/" + name.encode(), None) for name in drop_groups]
-        rows += [(b"drained/" + drain.node.encode(), _encode(drain)) for drain in drains]
+        rows += [(_key(drain), _encode(drain)) for drain in drains]
         rows += [(b"drained/" + node.encode(), None) for node in drop_drains]
-        rows += [(b"split/" + record.split.parent.group.encode(), _encode(record)) for record in splits]
+        rows += [(_key(record), _encode(record)) for record in splits]
         rows += [(b"split/" + parent.encode(), None) for parent in drop_splits]
-        rows += [(b"stream/" + stream.name.encode(), _encode(stream)) for stream in streams]
+        rows += [(_key(stream), _encode(stream)) for stream in streams]
         rows += [(b"stream/" + name.encode(), None) for name in drop_streams]
-        rows += [(b"job/" + job.id.encode(), _encode(job)) for job in jobs]
+        rows += [(_key(job), _encode(job)) for job in jobs]
         rows += [(b"job/" + id_.encode(), None) for id_ in drop_jobs]
-        rows += [(b"window/" + window.table_id.encode(), _encode(window)) for window in windows]
+        rows += [(_key(window), _encode(window)) for window in windows]
         rows += [(b"window/" + id_.encode(), None) for id_ in drop_windows]
-        rows += [(b"replication/" + row.roster.table.encode(), _encode_replication(row)) for row in replications]
+        rows += [(_key(row), _encode_replication(row)) for row in replications]
         rows += [(b"replication/" + name.encode(), None) for name in drop_replications]
         return rows
+
+    def check(self, read: Sequence[Record], rows: list[Write]) -> None:
+        """Raise :class:`Conflict` unless each record in ``read`` is current, and ``rows`` replace no other record."""
+        kinds: dict[str, Mapping[str, Record]] = {
+            "table": self.tables, "group": self.groups, "drained": self.drains, "split": self.splits,
+            "stream": self.streams, "job": self.jobs, "window": self.windows, "replication": self.replications,
+        }  # fmt: skip
+        expected: dict[bytes, Record | None] = {key: None for key, _ in rows if key != VERSION_KEY}
+        expected.update((_key(record), record) for record in read)
+        for key, record in expected.items():
+            kind, _, name = key.decode().partition("/")
+            if kinds[kind].get(name) is not record:
+                raise Conflict(key.decode())
 
     def take(self, rows: list[Write]) -> None:
         """Apply a committed change to the in-memory catalog."""
@@ -312,7 +334,7 @@ class Catalog:
 
     def drain_rows(self) -> list[Write]:
         """Return the records of all node drains as rows, to seed a successor catalog."""
-        return [(b"drained/" + drain.node.encode(), _encode(drain)) for drain in self.drains.values()]
+        return [(_key(drain), _encode(drain)) for drain in self.drains.values()]
 
     def is_restored(self, table: TableRecord) -> bool:
         """Whether a table is restored when this catalog is recovered from the archive. Indexes are rebuilt instead, and
@@ -344,6 +366,28 @@ class Catalog:
         table = Table(record.name, record.id, self.status_of(record), _encode(_for_routers(record)), partitions)
         self._exported[record.name] = table
         return table
+
+
+def _key(record: Record) -> bytes:
+    """Return the key of a record's row."""
+    match record:
+        case TableRecord():
+            key = f"table/{record.name}"
+        case GroupRecord():
+            key = f"group/{record.group}"
+        case DrainRecord():
+            key = f"drained/{record.node}"
+        case SplitRecord():
+            key = f"split/{record.split.parent.group}"
+        case Stream():
+            key = f"stream/{record.name}"
+        case Job():
+            key = f"job/{record.id}"
+        case RecoveryWindow():
+            key = f"window/{record.table_id}"
+        case Replication():
+            key = f"replication/{record.roster.table}"
+    return key.encode()
 
 
 def _encode_group(group: GroupRecord) -> bytes:

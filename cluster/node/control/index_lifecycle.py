@@ -19,7 +19,7 @@ Each step is one commit of what the catalog then holds, so that a successor goes
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import msgspec
@@ -42,6 +42,7 @@ from cluster.core.shape import (
 from cluster.node import calls
 from cluster.node.control.access.encryption import with_envelope
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, TableRecord
+from cluster.node.control.concurrency import in_turn
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import RpcError
@@ -82,9 +83,19 @@ def first_shape(name: str, description: dict[str, Any], version: int) -> Shape |
     return Shape(version, name, key, local_indexes(description))
 
 
-def activated(record: TableRecord | None) -> TableRecord:
+def first_groups(
+    state: ControlState, table: str, table_id: str, bounds: Sequence[tuple[bytes, bytes]]
+) -> tuple[GroupRecord, ...]:
+    """Place the groups of a new table or index, one for each key range. Raises :class:`CannotPlace`."""
+    groups = []
+    for number, ((start, end), chosen) in enumerate(zip(bounds, state.place(len(bounds)), strict=True)):
+        members = tuple(Placed(n, c.node, c.az, c.rack, c.disk) for n, c in enumerate(chosen, start=1))
+        groups.append(GroupRecord(f"{table_id[:8]}-{number:03d}", table, start, end, members, len(members) + 1))
+    return tuple(groups)
+
+
+def activated(record: TableRecord) -> TableRecord:
     """Return a table record marked ACTIVE, with its initial indexes. A recovered table's indexes are built later."""
-    assert record is not None, "tables go only in the loop that this is part of"
     description = record.description
     if record.status == RESTORING and record.pending is not None:
         return msgspec.structs.replace(record, status="ACTIVE", description=record.pending, pending=None)
@@ -122,83 +133,76 @@ class IndexLifecycle:
 
     async def step(self) -> None:
         """Take every index in transition one step further."""
-        for record in self._state.acting().tables_where(_has_changing_index):
-            for entry in entries(record.description):
-                if entry["IndexStatus"] != "ACTIVE":
-                    await self._advance(record, entry)
+        tables = self._state.acting().tables_where(_has_changing_index)
+        changing = [
+            (it, entry) for it in tables for entry in entries(it.description) if entry["IndexStatus"] != "ACTIVE"
+        ]
+        await in_turn(changing, lambda index: self._advance(*index))
 
     async def _advance(self, record: TableRecord, entry: Entry) -> None:
         status, table = entry["IndexStatus"], self._table(record, entry)
         if status == "UPDATING":
-            await self._settle_update(record, entry)
+            await self._settle_update(record.name, entry)
         elif status == "DELETING":
             await self._take_down(record, entry, table)
         elif table is None:
-            await self._found(record, entry)
+            await self._found(record.name, entry)
         elif table.status == "ACTIVE" and entry.get("Backfilling") is False:
-            await self._begin_backfill(record, entry, table)
+            await self._begin_backfill(record.name, entry, table.id)
         elif entry.get("Backfilling") and await self._filled(record, table.id):
-            await self._complete(record, entry)
+            await self._complete(record.name, entry)
 
-    async def _revise(self, record: TableRecord, entry: Entry, change: Callable[[Catalog], dict[str, Any]]) -> bool:
-        """Commit a step, unless a request has deleted the index or its table since the step was chosen."""
-        is_current = False
+    async def _revise(
+        self, table: str, entry: Entry, compute: Callable[[Catalog, TableRecord], dict[str, Any]]
+    ) -> dict[str, Any]:
+        """Compute a step from the table's current record, and commit it. The step was chosen for ``entry``, so the
+        change is empty if a request has altered that entry since, or deleted the table."""
 
         def if_current(catalog: Catalog) -> dict[str, Any]:
-            nonlocal is_current
-            base = catalog.tables.get(record.name)
-            is_current = base is not None and base.status != "DELETING" and _has(base, entry)
-            return change(catalog) if is_current else {}
+            base = catalog.tables[table]
+            return compute(catalog, base) if base.status != "DELETING" and entry in entries(base.description) else {}
 
-        await self._state.revise(if_current)
-        return is_current
+        return await self._state.revise(if_current)
 
     # --- making ---
 
-    async def _found(self, record: TableRecord, entry: Entry) -> None:
+    async def _found(self, table: str, entry: Entry) -> None:
         """Create and place a global index's groups in the catalog. An index created with its table joins the table's
         partition schema in the same commit: there is nothing to backfill, and no write yet."""
         state, world = self._state, self._state.world
         if not state.settled():
             return
-        units = entry["ProvisionedThroughput"]
-        bounds = partition_bounds(create_table.tagged_partitions(record.tags) or create_table.partitions_of(units))
+        name = index_table(table, entry["IndexName"])
         bits = f"{world.rng.getrandbits(128):032x}"
         index_id = "-".join((bits[:8], bits[8:12], bits[12:16], bits[16:20], bits[20:]))
-        try:
-            placed = state.place(len(bounds))
-        except CannotPlace as error:
-            world.event("cannot-place", table=index_table(record.name, entry["IndexName"]), why=str(error))
-            return
-        name = index_table(record.name, entry["IndexName"])
-        groups = []
-        for number, ((start, end), chosen) in enumerate(zip(bounds, placed, strict=True)):
-            members = tuple(Placed(n, c.node, c.az, c.rack, c.disk) for n, c in enumerate(chosen, start=1))
-            groups.append(GroupRecord(f"{index_id[:8]}-{number:03d}", name, start, end, members, len(members) + 1))
-        made = TableRecord(name, index_id, "CREATING", _own_description(record, entry, name, index_id),
-                           tuple(g.group for g in groups))  # fmt: skip
 
-        def change(catalog: Catalog) -> dict[str, Any]:
-            if name in catalog.tables:
-                return {}
-            base = catalog.tables[record.name]
-            index = with_envelope(catalog, made, base.envelope)
+        def change(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
+            units = entry["ProvisionedThroughput"]
+            bounds = partition_bounds(create_table.tagged_partitions(base.tags) or create_table.partitions_of(units))
+            groups = first_groups(state, name, index_id, bounds)
+            description = _own_description(base, entry, name, index_id)
+            index = TableRecord(name, index_id, "CREATING", description, tuple(g.group for g in groups))
+            index = with_envelope(catalog, index, base.envelope)
             tables = (index,) if "Backfilling" in entry else (index, _told(base, entry, index_id, catalog))
-            return {"tables": tables, "groups": tuple(groups)}
+            return {"tables": tables, "groups": groups}
 
-        if await self._revise(record, entry, change):
-            world.event("index-creating", table=record.name, index=entry["IndexName"], partitions=len(groups))
+        try:
+            made = await self._revise(table, entry, change)
+        except CannotPlace as error:
+            world.event("cannot-place", table=name, why=str(error))
+            return
+        if made:
+            world.event("index-creating", table=table, index=entry["IndexName"], partitions=len(made["groups"]))
 
-    async def _begin_backfill(self, record: TableRecord, entry: Entry, table: TableRecord) -> None:
-        def change(catalog: Catalog) -> dict[str, Any]:
-            base = catalog.tables[record.name]
-            told = _told(base, entry, table.id, catalog, backfill=True)
+    async def _begin_backfill(self, table: str, entry: Entry, index_id: str) -> None:
+        def change(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
+            told = _told(base, entry, index_id, catalog, backfill=True)
             shown = change_entry(told.description, entry["IndexName"], lambda e: {**e, "Backfilling": True})
             return {"tables": (msgspec.structs.replace(told, description=shown, status="ACTIVE"),)}
 
-        if await self._revise(record, entry, change):
+        if await self._revise(table, entry, change):
             await self._state.push_map()
-            self._state.world.event("index-backfilling", table=record.name, index=entry["IndexName"])
+            self._state.world.event("index-backfilling", table=table, index=entry["IndexName"])
 
     async def _filled(self, record: TableRecord, index_id: str) -> bool:
         """Whether every partition of the table has finished backfilling the index."""
@@ -215,12 +219,11 @@ class IndexLifecycle:
         except RpcError:
             return False
 
-    async def _complete(self, record: TableRecord, entry: Entry) -> None:
+    async def _complete(self, table: str, entry: Entry) -> None:
         def active(entry: Entry) -> Entry:
             return {k: v for k, v in entry.items() if k != "Backfilling"} | {"IndexStatus": "ACTIVE"}
 
-        def change(catalog: Catalog) -> dict[str, Any]:
-            base = catalog.tables[record.name]
+        def change(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
             shown = change_entry(base.description, entry["IndexName"], active)
             shape = base.shape
             if shape is not None:
@@ -228,17 +231,16 @@ class IndexLifecycle:
                 shape = shape._replace(version=next_version(catalog), globals=full)
             return {"tables": (msgspec.structs.replace(base, description=shown, shape=shape),)}
 
-        if await self._revise(record, entry, change):
+        if await self._revise(table, entry, change):
             await self._state.push_map()
-            self._state.world.event("index-active", table=record.name, index=entry["IndexName"])
+            self._state.world.event("index-active", table=table, index=entry["IndexName"])
 
     # --- changing and unmaking ---
 
-    async def _settle_update(self, record: TableRecord, entry: Entry) -> None:
+    async def _settle_update(self, table: str, entry: Entry) -> None:
         name = entry["IndexName"]
 
-        def change(catalog: Catalog) -> dict[str, Any]:
-            base = catalog.tables[record.name]
+        def change(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
             wanted = base.index_changes.get(name, {})
             shown = change_entry(base.description, name, lambda e: {**e, **wanted, "IndexStatus": "ACTIVE"})
             shown = change_entry(shown, name, lambda e: settled(e, base.tags, self._state.config.capacity))
@@ -246,34 +248,28 @@ class IndexLifecycle:
             base = msgspec.structs.replace(base, description=shown, index_changes=left)
             return {"tables": (*_rated(base, catalog),)}
 
-        if await self._revise(record, entry, change):
+        if await self._revise(table, entry, change):
             await self._state.push_map()
 
     async def _take_down(self, record: TableRecord, entry: Entry, table: TableRecord | None) -> None:
         name = entry["IndexName"]
+
+        def untell(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
+            return {"tables": (_untold(base, name, catalog),)}
+
+        def drop_entry(catalog: Catalog, base: TableRecord) -> dict[str, Any]:
+            shown = change_entry(base.description, name, lambda e: None)
+            return {"tables": (msgspec.structs.replace(base, description=shown, status="ACTIVE"),)}
+
         if record.shape is not None and any(index.name == name for index in record.shape.globals):
-            await self._state.revise(lambda catalog: {"tables": (_untold(catalog.tables[record.name], name, catalog),)})
+            await self._revise(record.name, entry, untell)
         elif not self._shapes.installed(record):
             return
         elif table is not None and table.status != "DELETING":
-            gone = msgspec.structs.replace(table, status="DELETING")
-            await self._state.revise(lambda catalog: {"tables": (gone,)})
-        elif table is None:
-
-            def change(catalog: Catalog) -> dict[str, Any]:
-                base = catalog.tables[record.name]
-                shown = change_entry(base.description, name, lambda e: None)
-                return {"tables": (msgspec.structs.replace(base, description=shown, status="ACTIVE"),)}
-
-            await self._state.revise(change)
+            await self._state.commit(table, tables=(msgspec.structs.replace(table, status="DELETING"),))
+        elif table is None and await self._revise(record.name, entry, drop_entry):
             await self._state.push_map()
             self._state.world.event("index-deleted", table=record.name, index=name)
-
-
-def _has(base: TableRecord, entry: Entry) -> bool:
-    """Whether a table has this index, in the same state."""
-    states = {each["IndexName"]: each["IndexStatus"] for each in entries(base.description)}
-    return bool(states.get(entry["IndexName"]) == entry["IndexStatus"])
 
 
 def _own_description(base: TableRecord, entry: Entry, name: str, index_id: str) -> dict[str, Any]:

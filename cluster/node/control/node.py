@@ -6,6 +6,7 @@ from typing import Any
 
 from cluster.core.paxos import causes
 from cluster.node.archive.archiver import Archiver, archive_status
+from cluster.node.archive.missing_log import MissingLogReader
 from cluster.node.config import NodeConfig
 from cluster.node.control.autoadmin import AutoAdmin
 from cluster.node.replicas.groups import GroupServices
@@ -20,6 +21,7 @@ class ControlPlaneNode:
     def __init__(self, world: World, config: NodeConfig, rpc: Rpc) -> None:
         self.host = ReplicaHost(world, config, rpc)
         self.services = GroupServices(self.host)
+        MissingLogReader(self.host)
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
         self.admin = AutoAdmin(world, config, rpc, self.host)
 

@@ -16,14 +16,23 @@ from contextlib import suppress
 import msgspec
 
 from cluster.core.control import moves
-from cluster.core.control.moves import FleetView, GroupView, Loss, Move
+from cluster.core.control.moves import FleetView, GroupView, Loss, MemberState, Move
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
 from cluster.core.placement import Candidate, crowded, share, weighted
 from cluster.core.slowness import GroupState
 from cluster.core.splits.lineage import is_child
 from cluster.node import calls
-from cluster.node.control.catalog import FILLING, IN_TRANSITION, SYSTEM_GROUP, Catalog, GroupRecord, Placed, Swap
+from cluster.node.control.catalog import (
+    FILLING,
+    IN_TRANSITION,
+    SYSTEM_GROUP,
+    Catalog,
+    Conflict,
+    GroupRecord,
+    Placed,
+    Swap,
+)
 from cluster.node.control.concurrency import concurrently
 from cluster.node.control.state import ControlState
 from cluster.node.reports import Report
@@ -68,14 +77,14 @@ class Repair:
             self._nothing_to_do = as_of
 
     def _view(self, group: GroupRecord) -> GroupView:
-        members, (lost, why) = [member.candidate for member in group.members], self._lost(group)
-        if lost is None:
+        members, losses = [member.candidate for member in group.members], self._losses(group)
+        if not losses:
             healthy = group.group != SYSTEM_GROUP and self._all_well(group)
-            return GroupView(group.group, members, None, healthy, self.can_move(group))
+            return GroupView(group.group, members, (), healthy, self.can_move(group))
         role = "autoadmin" if group.group == SYSTEM_GROUP else "storage"
         # A group that lacks a member takes a drained node rather than none.
-        choices = [self._state.candidates(role, drained=drained) for drained in (False, True)]
-        return GroupView(group.group, members, Loss(lost.candidate, why, choices))
+        refuges = [self._state.candidates(role, drained=drained) for drained in (False, True)]
+        return GroupView(group.group, members, losses, refuges=refuges)
 
     def _fleet_view(self) -> FleetView:
         catalog, fleet, candidates = self._state.acting(), self._state.fleet, self._state.candidates()
@@ -84,7 +93,7 @@ class Repair:
             if swap := group.swap:
                 load.subtract(member.node for member in group.members if member.replica == swap.remove)
                 # One without a leader or a target may wait for long, and must not keep the others from being repaired.
-                led = fleet.leading(group.group) or self._lost(group)[0] is None  # reports lag behind elections
+                led = fleet.leading(group.group) or not self._losses(group)  # reports lag behind elections
                 under_way += bool(led and fleet.report(swap.add.node))
         filling = [it for it in candidates if it.node in catalog.drains and catalog.drains[it.node].back]
         return FleetView(candidates, load, self._state.config.capacity.weights, catalog.drained, filling, under_way)
@@ -119,20 +128,17 @@ class Repair:
                 if error.code == "timeout":
                     return
 
-    def _lost(self, group: GroupRecord) -> tuple[Placed | None, str]:
-        """Return a group member whose disk, node or replica is gone, and the reason. A quarantined replica is returned
-        without its disk, so that its replacement may use that same disk under a new id."""
+    def _losses(self, group: GroupRecord) -> list[Loss]:
+        return moves.losses([self._state_of(group, member) for member in group.members], self._replace_after_s)
+
+    def _state_of(self, group: GroupRecord, member: Placed) -> MemberState:
         fleet = self._state.fleet
-        for member in group.members:
-            report = fleet.report(member.node)
-            if report is not None and report.disk != member.disk:
-                return member, "its disk is another one"
-            if report is None and fleet.silent_s(member.node) > self._replace_after_s:
-                self._state.world.probe("node-silent-too-long")
-                return member, f"its node has been silent for {self._replace_after_s:g} s"
-            if report is not None and self._given_up(group, member):
-                return msgspec.structs.replace(member, disk=""), "its node has lost it"
-        return None, ""
+        if (report := fleet.report(member.node)) is not None:
+            return MemberState(member.candidate, report.disk, is_missing=self._given_up(group, member))
+        silent_s = fleet.silent_s(member.node)
+        if silent_s > self._replace_after_s:
+            self._state.world.probe("node-silent-too-long")
+        return MemberState(member.candidate, None, silent_s)
 
     def _given_up(self, group: GroupRecord, member: Placed) -> bool:
         """Whether a node that is well has gone on for a while without a replica that it should hold. A single report
@@ -200,9 +206,10 @@ class Repair:
             groups = (catalog.groups.get(name) for table in catalog.tables.values() for name in table.groups)
             return any(share(catalog.load(), [m.candidate for m in it.members], target, weights) for it in groups if it)
 
-        for node in sorted(drain.node for drain in catalog.drains.values() if drain.back):
-            if not (lacks(there[node]) if node in there else node.startswith("storage")):
-                await self._state.commit(drop_drains=(node,))
+        for node, drain in sorted(catalog.drains.items()):
+            if drain.back and not (lacks(there[node]) if node in there else node.startswith("storage")):
+                with suppress(Conflict):  # it was drained again
+                    await self._state.commit(drain, drop_drains=(node,))
 
     def can_move(self, group: GroupRecord) -> bool:
         """Whether a replica of a group may move for no better reason than balance."""
@@ -218,7 +225,7 @@ class Repair:
             with suppress(RpcError):
                 plan = {"group": group.group, "why": causes.SPREAD}
                 await self._state.rpc.call(source, calls.TRANSFER, plan, CHANGE_TIMEOUT_S)
-            if self._state.acting().groups.get(group.group) != group or not self.can_move(group):
+            if not self.can_move(group):
                 return
         await self._begin(group, source, target, why)
 
@@ -234,10 +241,10 @@ class Repair:
         add = Placed(group.next_replica, chosen.node, chosen.az, chosen.rack, chosen.disk)
         swap = Swap(add, lost.replica)
         record = msgspec.structs.replace(group, swap=swap, next_replica=group.next_replica + 1)
-        await self._state.commit(groups=(record,))
+        await self._state.commit(group, groups=(record,))
         self._state.world.event("replacement-began", group=group.group, lost=lost.node, replica=lost.replica,
                                 successor=add.node, successor_replica=add.replica, why=why)  # fmt: skip
-        await self._advance(record, swap)
+        await self._advance(self._state.acting().groups[group.group], swap)
 
     async def _advance(self, group: GroupRecord, swap: Swap) -> None:
         fleet, key = self._state.fleet, (group.group, swap.add.replica)
@@ -250,6 +257,9 @@ class Repair:
         if report is None or report.disk != swap.add.disk:
             if report is not None or fleet.silent_s(swap.add.node) > self._replace_after_s:
                 await self._abandon(group, swap)  # the successor is gone too: choose another, under another id
+            return
+        if self._holds_up_repair(group, swap):
+            await self._abandon(group, swap)
             return
         if swap.created and self._stays_away(group, swap.add):
             await self._abandon(group, swap)  # its node is well without it: its votes are lost, as with a disk
@@ -264,8 +274,8 @@ class Repair:
                 if not self._is_there(group, swap.add):
                     await self._create(group, swap.add)
                 # Before the group hears of it: whoever acts next must not make it anew once it can have promised.
-                group = msgspec.structs.replace(group, swap=msgspec.structs.replace(swap, created=True))
-                await self._state.commit(groups=(group,))
+                created = msgspec.structs.replace(group, swap=msgspec.structs.replace(swap, created=True))
+                await self._state.commit(group, groups=(created,))
         except RpcError as error:
             if error.code == "lost-votes":
                 await self._abandon(group, swap)  # made by a call whose answer did not come, and lost since
@@ -276,6 +286,15 @@ class Repair:
             return
         for node in stalled:
             self._state.rpc.notify(node, calls.SWAP, plan)
+
+    def _holds_up_repair(self, group: GroupRecord, swap: Swap) -> bool:
+        """Whether a lost member could be replaced, but for the move of one that is well. That may take long, or not
+        end at all while log replicas stand in."""
+        leaving = next(member.node for member in group.members if member.replica == swap.remove)
+        losses = self._losses(group)
+        if not losses or any(loss.member.node == leaving for loss in losses):
+            return False
+        return bool(moves.plan([self._view(group)], self._fleet_view()._replace(under_way=0)))
 
     async def _ask(self, leader: str, plan: tuple[str, Member, int]) -> bool:
         """Whether the new replica is in."""
@@ -289,7 +308,7 @@ class Repair:
     async def _complete(self, group: GroupRecord, swap: Swap) -> None:
         members = (*(m for m in group.members if m.replica != swap.remove), swap.add)
         done = msgspec.structs.replace(group, members=members, swap=None)
-        await self._state.commit(groups=(done,))
+        await self._state.commit(group, groups=(done,))
         self.replaced_at[swap.add.az] = self._state.world.now()
         self._state.world.event("replacement-done", group=group.group, node=swap.add.node, replica=swap.add.replica)
         await self._state.push_map()
@@ -313,7 +332,7 @@ class Repair:
         members = group.members
         if not out:
             members = (*(m for m in members if m.replica != swap.remove), swap.add)
-        await self._state.commit(groups=(msgspec.structs.replace(group, members=members, swap=None),))
+        await self._state.commit(group, groups=(msgspec.structs.replace(group, members=members, swap=None),))
         self._state.world.event("replacement-given-up", group=group.group, node=swap.add.node,
                                 replica=swap.add.replica, voter=not out)  # fmt: skip
         if not out:

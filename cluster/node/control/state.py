@@ -2,6 +2,15 @@
 
 The loop (:mod:`cluster.node.control.autoadmin`) and the work on tables, indexes, shapes and repairs all share it. Every
 change of the catalog goes through here, one after the other, and is durable before it is true.
+
+A change cannot undo another one, because it is made in one of two ways:
+
+- :meth:`ControlState.revise` computes it under the catalog's lock. Requests do so, and so does the loop for a table in
+  service: clients change its record at any time, and one that never pauses would starve a change that can be refused.
+- :meth:`ControlState.commit` names the records that it was computed from, and replaces no others. If one of them has
+  changed, it raises :class:`Conflict`, and the loop looks again (:mod:`cluster.node.control.concurrency`).
+
+A catalog belongs to one term of this node's leadership. Nothing is read from it or committed to it in another.
 """
 
 from __future__ import annotations
@@ -12,15 +21,17 @@ from contextlib import suppress
 from typing import Any
 
 from cluster.core.formats import CHANGED_TABLES, MAP_CHANGES
+from cluster.core.partition.memtable import Write
 from cluster.core.placement import Candidate, CannotPlace, place_all
 from cluster.core.slowness import Slowness
 from cluster.node import calls
 from cluster.node.config import NodeConfig
-from cluster.node.control.catalog import SYSTEM_GROUP, Catalog, TableRecord
+from cluster.node.control.catalog import SYSTEM_GROUP, Catalog, Record, TableRecord
 from cluster.node.control.fleet import Fleet
 from cluster.node.control.heat import HeatMap
 from cluster.node.metadata.publisher import Publisher
 from cluster.node.replicas.host import ReplicaHost
+from cluster.node.replicas.replica import Replica
 from cluster.node.rpc import Method, Rpc, RpcError
 from cluster.world import World
 
@@ -54,6 +65,8 @@ class ControlState:
         """Set when the loop is to look again."""
         self._storage = [peer.name for peer in config.of_role("storage")]
         self._change = asyncio.Lock()
+        self._ballot: object = None
+        """The ballot of the system group under which the catalog was read."""
         self._pushed_at = 0.0
         self._pushing = 0
         self._changed = asyncio.Event()
@@ -67,8 +80,14 @@ class ControlState:
         self._first_version = 0
         """Of the catalog when this node began to lead."""
 
+    async def read_rows(self, replica: Replica) -> list[tuple[bytes, bytes]]:
+        """Read the catalog's rows from this node's replica of the system group, which must be serving."""
+        self._ballot = replica.group.ballot
+        async with self._change:  # a change from before a lapse of the lease may still be committed
+            return await replica.rows_all()
+
     def begin(self, rows: list[tuple[bytes, bytes]]) -> Catalog:
-        """Take over as control plane leader, loading the catalog from these rows of the system group."""
+        """Take over as control plane leader, with the catalog that :meth:`read_rows` has returned."""
         self.catalog = Catalog(rows)
         self._first_version = self.catalog.version
         self._pushed_at = 0.0
@@ -77,9 +96,10 @@ class ControlState:
         return self.catalog
 
     def candidates(self, role: str = "storage", *, drained: bool = False) -> list[Candidate]:
-        """Healthy nodes of a role, by name; with drained and slow ones where they are asked for."""
+        """Healthy nodes of a role, by name; with drained, slow and full ones where they are asked for."""
         away = [] if drained else self.slowness.disks(self.world.now())
         away += self.catalog.drained if self.catalog is not None and not drained else []
+        away += [] if drained else filter(self.host.space.is_full, self.host.space.reports)
         found = [r for r in self.fleet.alive() if r.role == role and r.node not in away]
         return [Candidate(r.node, r.az, r.rack, r.disk) for r in found]
 
@@ -101,34 +121,36 @@ class ControlState:
         while not self.settled():
             await self.world.sleep(SETTLE_POLL_S)
 
-    async def commit(self, **change: Any) -> None:
-        """Commit a catalog change durably, then apply it in memory. Raises :class:`NotActing`, in which case the change
-        may still have been committed."""
-        async with self._change:
-            await self._commit(change)
-        self.kick()
+    async def commit(self, read: Record, /, *also_read: Record, **change: Any) -> None:
+        """Commit a change (the arguments of :meth:`Catalog.writes`) that was computed from the given records.
 
-    async def alter(self, name: str, change: Callable[[TableRecord | None], TableRecord]) -> TableRecord:
-        """Commit and return ``change(record)`` for a table's current record, under a lock so that no concurrent update
-        is lost. An exception from ``change`` propagates, and nothing is changed."""
+        Raises :class:`Conflict`, and changes nothing, if one of those is out of date, or if the change would replace or
+        drop a record that is not among them. Raises :class:`NotActing`, and then may still have committed it."""
         async with self._change:
-            record = change(self.acting().tables.get(name))
-            await self._commit({"tables": (record,)})
-        self.kick()
+            catalog = self.acting()
+            rows = catalog.writes(**change)
+            catalog.check((read, *also_read), rows)
+            await self._write(catalog, rows, change)
+
+    async def revise(self, compute: Callable[[Catalog], dict[str, Any]]) -> dict[str, Any]:
+        """Compute a change from the current catalog under its lock, commit it unless it is empty, and return it.
+
+        ``compute`` may bring names and facts along, but no record. An exception from it propagates, and nothing is
+        changed. Raises :class:`NotActing`, and then may still have committed the change."""
+        async with self._change:
+            catalog = self.acting()
+            change = compute(catalog)
+            if change:
+                await self._write(catalog, catalog.writes(**change), change)
+        return change
+
+    async def alter(self, name: str, compute: Callable[[TableRecord | None], TableRecord]) -> TableRecord:
+        """:meth:`revise` the record of one table, and return the new record."""
+        change = await self.revise(lambda catalog: {"tables": (compute(catalog.tables.get(name)),)})
+        record: TableRecord = change["tables"][0]
         return record
 
-    async def revise(self, change: Callable[[Catalog], dict[str, Any]]) -> None:
-        """Call ``change`` on the current catalog under a lock, and commit the result: the arguments for
-        :meth:`Catalog.writes`, or empty if there is nothing left to do."""
-        async with self._change:
-            made = change(self.acting())
-            if made:
-                await self._commit(made)
-        self.kick()
-
-    async def _commit(self, change: dict[str, Any]) -> None:
-        catalog = self.acting()
-        rows = catalog.writes(**change)
+    async def _write(self, catalog: Catalog, rows: list[Write], change: dict[str, Any]) -> None:
         self.world.probe("catalog-proposed")
         code = await self.host.replicas[SYSTEM_GROUP].write(rows)
         if code:
@@ -140,6 +162,7 @@ class ControlState:
         for name in change.get("drop_tables", ()):
             self._changed_at.pop(name, None)
         self._wake()
+        self.kick()
 
     def _wake(self) -> None:
         changed, self._changed = self._changed, asyncio.Event()
@@ -172,10 +195,14 @@ class ControlState:
         while self._pushing:
             await self._changed.wait()
 
-    def acting(self) -> Catalog:
-        """The catalog; raises :class:`NotActing` where this node does not lead, or its lease is over."""
+    def is_in_term(self) -> bool:
+        """Whether this node serves the system group, and no other node has led it since the catalog was read."""
         replica = self.host.replicas.get(SYSTEM_GROUP)
-        if self.catalog is None or replica is None or not replica.serving:
+        return replica is not None and replica.serving and replica.group.ballot == self._ballot
+
+    def acting(self) -> Catalog:
+        """The catalog; raises :class:`NotActing` where this node does not lead, or its lease or its term is over."""
+        if self.catalog is None or not self.is_in_term():
             raise NotActing("not the acting control plane")
         return self.catalog
 

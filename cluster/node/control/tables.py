@@ -45,7 +45,7 @@ from cluster.node.control.catalog import CREATING, FILLING, Catalog, GroupRecord
 from cluster.node.control.concurrency import concurrently, portion
 from cluster.node.control.counts import described
 from cluster.node.control.fleet import SILENT_AFTER_S
-from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_shape
+from cluster.node.control.index_lifecycle import IndexLifecycle, activated, entries, first_groups, first_shape
 from cluster.node.control.restoration import Restoration
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState, NotActing
@@ -87,7 +87,6 @@ class TableWork:
         self._indexes = indexes
         self._attempts: dict[str, int] = {}  # how often a group's first election was asked for
         self._turn = 0
-        self._creating = asyncio.Lock()
         per_s, burst = state.config.limits.new_partitions_per_s, state.config.limits.new_partitions_burst
         self._limit = RateLimit(state.world, per_s, burst) if per_s else None
         self._admitted: set[str] = set()
@@ -146,45 +145,49 @@ class TableWork:
     async def _create(
         self, request: dict[str, Any], also: Callable[[TableRecord], dict[str, Any]] = lambda record: {}
     ) -> dict[str, Any]:
-        """Place a new table and add it to the catalog. ``also`` returns further changes for the same commit."""
-        if request["name"] != LEDGER:
-            request = fitted(request, self._state.config.capacity)
-        async with self._creating:
-            await self._state.until_settled()
-            catalog, world = self._state.acting(), self._state.world
-            name, policy = request["name"], first_policy(self._state, request)
-            if name in catalog.tables:
-                raise table_exists(name)
-            format = max(catalog.format, self._state.host.format)  # a new cluster is about to write its disks' down
-            if owner_of(name) != ACCOUNT and format < ACCOUNTS:
-                raise invalid("Accounts need the newest format of the cluster: blackstart cluster activate")
-            if len(self._of(owner_of(name))) >= TABLES_MAX:
-                raise ApiError(
-                    "LimitExceededException", f"Subscriber limit exceeded: There is a limit of {TABLES_MAX} tables"
-                )
-            bits = f"{world.rng.getrandbits(128):032x}"
-            table_id = "-".join((bits[:8], bits[8:12], bits[12:16], bits[16:20], bits[20:]))
-            region = self._state.config.region
-            description = create_table.describe(request, table_id=table_id, region=region, now=world.wall())
-            check_format(self._state, description)
-            envelope = await envelope_for(self._state, description, request.get("envelope"))
-            bounds = request.get("bounds") or partition_bounds(request["partitions"])
-            try:
-                placed = self._state.place(len(bounds))
-            except CannotPlace as error:
-                world.event("cannot-place", table=name, why=str(error))
-                raise ApiError("ServiceUnavailableException", f"The table cannot be placed: {error}") from error
-            groups = []
-            for number, ((start, end), chosen) in enumerate(zip(bounds, placed, strict=True)):
-                members = tuple(Placed(n, c.node, c.az, c.rack, c.disk) for n, c in enumerate(chosen, start=1))
-                groups.append(GroupRecord(f"{table_id[:8]}-{number:03d}", name, start, end, members, len(members) + 1))
+        """Place a new table and add it to the catalog. ``also`` computes further changes for the same commit."""
+        state, world, name = self._state, self._state.world, request["name"]
+        if name != LEDGER:
+            request = fitted(request, state.config.capacity)
+        await state.until_settled()
+        policy = first_policy(state, request)
+        self._check_new(state.acting(), name)  # also here, so that no key is created for a table that is refused
+        bits = f"{world.rng.getrandbits(128):032x}"
+        table_id = "-".join((bits[:8], bits[8:12], bits[12:16], bits[16:20], bits[20:]))
+        description = create_table.describe(request, table_id=table_id, region=state.config.region, now=world.wall())
+        check_format(state, description)
+        envelope = await envelope_for(state, description, request.get("envelope"))
+
+        def change(catalog: Catalog) -> dict[str, Any]:
+            self._check_new(catalog, name)
+            groups = first_groups(
+                state, name, table_id, request.get("bounds") or partition_bounds(request["partitions"])
+            )
             made = tuple(g.group for g in groups)
             shape = first_shape(name, description, next_version(catalog))
             record = TableRecord(name, table_id, CREATING, description, made, tags=request["tags"], shape=shape)
-            record = with_policy(self._state, with_envelope(catalog, record, envelope), policy)
-            await self._state.commit(tables=(record,), groups=tuple(groups), **also(record))
-        world.event("table-creating", table=name, partitions=len(groups))
-        return {"description": self._describe(record)}
+            record = with_policy(state, with_envelope(catalog, record, envelope), policy)
+            return {"tables": (record,), "groups": groups, **also(record)}
+
+        try:
+            (created,) = (await state.revise(change))["tables"]
+        except CannotPlace as error:
+            world.event("cannot-place", table=name, why=str(error))
+            raise ApiError("ServiceUnavailableException", f"The table cannot be placed: {error}") from error
+        world.event("table-creating", table=name, partitions=len(created.groups))
+        return {"description": self._describe(created)}
+
+    def _check_new(self, catalog: Catalog, name: str) -> None:
+        """Raise :class:`ApiError` unless a table of this name may be created."""
+        if name in catalog.tables:
+            raise table_exists(name)
+        format = max(catalog.format, self._state.host.format)  # a new cluster is about to write its disks' down
+        if owner_of(name) != ACCOUNT and format < ACCOUNTS:
+            raise invalid("Accounts need the newest format of the cluster: blackstart cluster activate")
+        if len(self._of(owner_of(name))) >= TABLES_MAX:
+            raise ApiError(
+                "LimitExceededException", f"Subscriber limit exceeded: There is a limit of {TABLES_MAX} tables"
+            )
 
     async def _ensure_ledger(self) -> dict[str, Any]:
         """Create the transaction ledger table when the first transaction needs it. Idempotent."""
@@ -200,7 +203,6 @@ class TableWork:
     async def _delete(self, name: str) -> dict[str, Any]:
         """Start deleting a table. Preconditions are checked under the catalog lock, so a table that was just given
         deletion protection or a new index is kept."""
-        doomed: list[TableRecord] = []
 
         def change(catalog: Catalog) -> dict[str, Any]:
             record = self._find(name)
@@ -211,13 +213,13 @@ class TableWork:
             if any(entry["IndexStatus"] != "ACTIVE" for entry in entries(record.description)):
                 raise indexes_busy()
             indexes = self._indexes.tables_of(record)
-            doomed[:] = [msgspec.structs.replace(one, status="DELETING") for one in (record, *indexes)]
-            return {"tables": tuple(doomed), **self._jobs.with_deletion(record)}
+            doomed = tuple(msgspec.structs.replace(one, status="DELETING") for one in (record, *indexes))
+            return {"tables": doomed, **self._jobs.with_deletion(record)}
 
-        await self._state.revise(change)
+        deleted, *_ = (await self._state.revise(change))["tables"]
         await self._state.push_map()
         self._state.world.event("table-deleting", table=name)
-        return {"description": self._describe(doomed[0])}
+        return {"description": self._describe(deleted)}
 
     async def drop_account(self, account: str) -> int:
         """Drop all of an account's tables, whatever their status or protection; return their number, indexes included.
@@ -280,17 +282,17 @@ class TableWork:
         led = await asyncio.gather(*(self._elect(group) for group in groups))
         if not all(led):
             return
-        if not self._indexes.ready(self._state.acting().tables[record.name]):
+        if not self._indexes.ready(record):
             return
         if not stream_settled(catalog, record):
             return
         if record.status == RESTORING and not await self._restoration.restored(record, groups):
             return
         if self._jobs.filling(record) is not None:
-            await self._state.alter(record.name, _filling)
+            await self._state.commit(record, *groups, tables=(msgspec.structs.replace(record, status=FILLING),))
             return
         # Routers and MemDS learn of the table before anybody is told that it is ACTIVE.
-        await self._state.alter(record.name, activated)
+        await self._state.commit(record, *groups, tables=(activated(record),))
         await self._state.push_map()
         for group in groups:
             self._attempts.pop(group.group, None)
@@ -303,6 +305,10 @@ class TableWork:
         # After a replacement the first configuration is on record no more, and no replica may begin with another one.
         first = [m for m in group.members if m.replica <= len(group.members)]
         if len(first) < len(group.members) and not all(fleet.replica(m.node, group.group) for m in first):
+            return True
+        # The repair of a lost disk needs a leader, which a minority cannot elect.
+        on_lost_disks = [m for m in group.members if (report := fleet.report(m.node)) and report.disk != m.disk]
+        if 2 * len(on_lost_disks) > len(group.members):
             return True
         return group.group in self._lost_votes or any(
             fleet.silent_s(m.node) > SILENT_AFTER_S and not fleet.replica(m.node, group.group) for m in group.members
@@ -372,7 +378,8 @@ class TableWork:
         removed = await asyncio.gather(*(self._unmake_group(group) for group in groups))
         if all(removed):
             gone = tuple(group.group for group in groups)
-            await self._state.commit(drop_tables=(record.name,), drop_groups=gone, jobs=self._jobs.left_log(record))
+            left_log = self._jobs.left_log(record)
+            await self._state.commit(record, *groups, drop_tables=(record.name,), drop_groups=gone, jobs=left_log)
             await self._state.push_map()
             self._state.world.event("table-deleted", table=record.name)
 
@@ -390,11 +397,6 @@ class TableWork:
         except RpcError:
             return False
         return True
-
-
-def _filling(record: TableRecord | None) -> TableRecord:
-    assert record is not None, "tables go only in the loop that this is part of"
-    return msgspec.structs.replace(record, status=FILLING)
 
 
 def _begun_anew(group: GroupRecord, chosen: Sequence[Candidate]) -> GroupRecord:

@@ -21,7 +21,7 @@ from cluster.node.replicas.gauge import Gauge
 from cluster.node.replicas.hand_over import HandOvers
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.scrub_disk import DiskScrub
+from cluster.node.replicas.scrub.disk import DiskScrub
 from cluster.node.replicas.stand_ins import CAUGHT_UP_SLOTS, StandIns
 from cluster.node.reports import REPORT_INTERVAL_S, ReplicaReport, Report
 from cluster.node.rpc import RpcError

@@ -24,17 +24,19 @@ from cluster.core.paxos.effects import LivenessEffects
 from cluster.core.paxos.errors import BrokenHistory
 from cluster.core.paxos.group import Group, GroupOptions, HardState
 from cluster.core.paxos.lease import LeaseOptions, Liveness
-from cluster.core.paxos.messages import Accept, Gone, Heartbeat, Message, Snapshot
+from cluster.core.paxos.messages import Gone, Heartbeat, Message, Snapshot
 from cluster.core.probes import probe
 from cluster.node import calls
 from cluster.node.config import NodeConfig
 from cluster.node.replicas import codec
 from cluster.node.replicas.activity import Activity
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
+from cluster.node.replicas.disk_space import DiskSpace
 from cluster.node.replicas.driver import GroupDriver
 from cluster.node.replicas.log_keeper import LogKeeper
-from cluster.node.replicas.log_replica import STREAM_MARK, LogReplica, LogReplicas
+from cluster.node.replicas.log_replica import LogReplica, LogReplicas
 from cluster.node.replicas.neighbours import Neighbours
+from cluster.node.replicas.pacing import floods
 from cluster.node.replicas.payload import Payload
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.term import Terms
@@ -46,7 +48,7 @@ from cluster.store import lost_votes
 from cluster.store.batch import HARD_STATE
 from cluster.store.btree import Tree
 from cluster.store.history import History, read_manifest, retired_in
-from cluster.store.history_index import INDEX, REWRITTEN
+from cluster.store.history_index import INDEX, REWRITTEN, STREAM_MARK
 from cluster.store.recovery import RecoveredLog
 from cluster.store.superblock import Superblock, boot
 from cluster.store.wal import Wal
@@ -92,7 +94,7 @@ class ReplicaHost:
         self.archive_errors: Callable[[], dict[str, str]] = dict
         """The archive's last error for each group that it has been failing for a while."""
         self.on_missing_log: Callable[[Replica], None] = lambda replica: None
-        """Called, again and again, with a candidate that lacks log which only the archive still has."""
+        """Called, again and again, with a candidate that lacks log which nobody has in memory."""
         self.on_birth: Callable[[Replica, int, Payload], None] = lambda replica, slot, body: None
         """Called with the child of a split as it applies its first entry, to give it its parent's rows."""
         self.on_change: list[Callable[[Replica], None]] = []
@@ -105,10 +107,11 @@ class ReplicaHost:
         """Called with a log replica that was created here or restored."""
         self.on_support: list[Callable[[list[str]], None]] = []
         """Called with nodes that began or stopped to answer this one's heartbeats."""
+        self.space = DiskSpace(self)
         self._touched: list[GroupDriver] = []
-        self._turn_due = False
-        self.recovered = asyncio.Event()
-        """Plans wait for it: a replica that is made before its own records are read would forget its votes."""
+        self._turn_due = True  # the first comes after the recovery
+        # A handler would find only some of the replicas: it might deny one, make it anew, or trim its log.
+        rpc.hold_all_but(calls.STATUS)
         self.neighbours = Neighbours(config.name)
         self.clocks = WallClocks(config.name)
         self._peers: dict[str, None] = {}
@@ -178,20 +181,21 @@ class ReplicaHost:
             if STREAM_MARK not in group:
                 self._lost_votes.setdefault(group, 0)
         self._lost_votes = lost_votes.remember(world.log, self._lost_votes)
-        for group in set(self.history.groups()) - self.replicas.keys():
+        for group in set(self.history.groups()) - {driver.stream for driver in self._drivers()}:
             self.history.release(group, inf)
         for driver in self._drivers():
             driver.restate()
         await self.wal.sync()
         world.event("recovered", replicas=len(self.replicas), incarnation=block.incarnation)
-        self.recovered.set()
         world.soon(self._turns)
         world.spawn(self._sync_forever(), "log-sync")
         world.spawn(self._mark_forever(), "log-mark")
-        self.trees.start(self.log_keeper)
+        self.trees.start()
         self.log_replicas.start()
+        self.space.look()
         self.greet()
         self._liveness_tick()
+        world.soon(self.rpc.release)  # by then the node's other services have started, too
 
     def _open_log(self) -> RecoveredLog:
         world, block, limits = self.world, self.superblock, self.config.limits
@@ -212,6 +216,7 @@ class ReplicaHost:
         self.history = History(self.wal, world.log, block.store_id, world.offload, self._history_damaged)
         self.history.recover(manifest, recovery)
         self.log_keeper = LogKeeper(world, limits, self.wal, self.history, self._drivers)
+        self.trees.keeper = self.log_keeper
         return recovery
 
     def _history_damaged(self, file: str, offset: int, why: str) -> None:
@@ -368,12 +373,18 @@ class ReplicaHost:
         self.world.event("replica-destroyed", group=group, replica=replica_id)
         self.greet()
 
+    async def discard_quarantined(self) -> None:
+        """Delete the B-trees of the replicas that have lost their votes."""
+        for group in sorted(self._lost_votes):
+            async with self._placing.of(group):
+                if group not in self.replicas:
+                    await self.world.offload(Tree.discard, self.trees.pool, group)
+
     def _drivers(self) -> list[GroupDriver]:
         return [*self.replicas.values(), *self.log_replicas]
 
     async def _on_create(self, sender: str, plan: tuple[int, str, str, str, bytes, bytes, int, Any]) -> None:
         version, disk, group, table, start, end, replica_id, initial = plan
-        await self.recovered.wait()
         self._check_plan(sender, version)
         if disk != self.disk:
             raise RpcError("wrong-disk", "the plan was made for a disk that this node does not have any more")
@@ -382,7 +393,6 @@ class ReplicaHost:
 
     async def _on_destroy(self, sender: str, plan: tuple[int, str, int]) -> None:
         version, group, replica_id = plan
-        await self.recovered.wait()
         self._check_plan(sender, version)
         await self.destroy(group, replica_id)
 
@@ -400,7 +410,7 @@ class ReplicaHost:
         if not replica.queued:
             replica.queued = True
             self._touched.append(replica)
-            if not self._turn_due and self.recovered.is_set():
+            if not self._turn_due:
                 self._turn_due = True
                 self.world.soon(self._turns)
 
@@ -448,7 +458,7 @@ class ReplicaHost:
                     gone = (group, origin, to, codec.tag_of(Gone()), msgspec.Raw(codec.encode(Gone())))
                     self.rpc.notify(sender, calls.GROUP_MESSAGES, [gone])
                 continue
-            if isinstance(replica, Replica) and replica.rows.sealed > 1 and _floods(message, replica):
+            if isinstance(replica, Replica) and floods(message, replica, self.space.catch_up_bytes):
                 self.world.probe("catch-up-throttled")
                 continue  # the leader sends these entries again
             replica.group.step(origin, message, now)
@@ -487,10 +497,11 @@ class ReplicaHost:
                 if replica.persisting:
                     self._unsynced[replica.stream] = replica
             self._turns()
+            self.space.written()
 
     @probe("mark-loop")
     async def _mark_forever(self) -> None:
-        await self.wal.keep_marked(self.world.sleep)
+        await self.wal.keep_marked(self.world.sleep, on_mark=self.space.look)
 
     # --- leases between nodes ---
 
@@ -582,15 +593,6 @@ class ReplicaHost:
 
     def offer_snapshot(self, replica: Replica, member: Member) -> None:
         self.transfer.offer(replica, member)
-
-
-def _floods(message: Message, replica: Replica) -> bool:
-    """Whether entries reach a follower faster than its B-tree takes the rows, which would fill the memory. It falls
-    behind on committed entries early, since that delays no client."""
-    if not isinstance(message, Accept) or not message.entries:
-        return False
-    committed = message.commit > message.prev_slot
-    return replica.rows.congested or (committed and replica.readable and not replica.rows.keeps_up)
 
 
 __all__ = ["ReplicaHost", "ReplicaSpec"]

@@ -3,26 +3,35 @@
 One is made for the leader of the group (:mod:`cluster.node.replicas.stand_ins`) and keeps voting until the group has
 let it go. It never asks to lead, serves no reads, and nobody takes a state from it [P22 §5]. Every few seconds it asks
 the leader whether it is still wanted, and how much of its log the others do not need any more.
+
+In a long outage they need all of it. So decided entries leave memory, and stay on disk (:mod:`cluster.store.history`),
+where a candidate that lacks them reads them (:mod:`cluster.node.archive.missing_log`).
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from math import inf
 from typing import TYPE_CHECKING, Any, Protocol
 
+from cluster.core.formats import LOG_REPLICAS_ON_DISK
+from cluster.core.partition.budget import LOG_SHARE
 from cluster.core.paxos.configuration import LOG_REPLICAS_FROM
 from cluster.core.paxos.errors import BrokenHistory
 from cluster.core.paxos.group import Group, HardState
-from cluster.core.paxos.messages import Record, Snapshot
+from cluster.core.paxos.log import weight
+from cluster.core.paxos.messages import Entry, Record, Snapshot
 from cluster.node import calls
 from cluster.node.pace import until_next_turn
 from cluster.node.replicas import codec
 from cluster.node.replicas.codec import ReplicaSpec
-from cluster.node.replicas.driver import Carrier, GroupDriver
+from cluster.node.replicas.driver import GroupDriver
 from cluster.node.replicas.neighbours import Neighbours
+from cluster.node.replicas.retained_log import OBJECT_BYTES, LogHost
 from cluster.node.rpc import RpcError
 from cluster.store.batch import HARD_STATE
+from cluster.store.history_index import STREAM_MARK
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,8 +41,8 @@ if TYPE_CHECKING:
 ASK_S = 2.0
 """Between questions to the leader."""
 ASK_TIMEOUT_S = 1.0
-STREAM_MARK = "~"
-"""Between the group's name and the replica's id, in the name of its records."""
+READ_BYTES = 1 << 20
+"""Of log in one answer to a candidate."""
 
 
 def stream_of(group: str, replica: int) -> str:
@@ -41,12 +50,11 @@ def stream_of(group: str, replica: int) -> str:
     return f"{group}{STREAM_MARK}{replica:x}"
 
 
-class Home(Carrier, Protocol):
+class Home(LogHost, Protocol):
     """All that log replicas ask of the :class:`~cluster.node.replicas.host.ReplicaHost` that holds them."""
 
     rpc: Rpc
     neighbours: Neighbours
-    recovered: asyncio.Event
     on_log_replica: list[Callable[[LogReplica], None]]
 
     def group_of(self, spec: ReplicaSpec, hard: HardState, applied: int) -> Group:
@@ -63,6 +71,9 @@ class LogReplica(GroupDriver):
         super().__init__(host, spec, group, stream_of(spec.group, spec.replica))
         self._home = home
         self._host = host
+        self._step_end = 0
+        """The last slot of the newest complete step of decided log."""
+        self._open_step_bytes = 0
 
     def turn(self, now: float) -> None:
         """Process a log replica's pending Paxos effects. Committed entries are not applied."""
@@ -70,11 +81,43 @@ class LogReplica(GroupDriver):
         self._persist(effects)
         self._send(effects)
         self._arm(effects.wake_at)
+        if effects.committed and self._host.format >= LOG_REPLICAS_ON_DISK:
+            self._decided(effects.committed)
         if effects.changed:
             self._host.neighbours.note(self.stream, self.spec.replica, self.group.config)
             self._host.greet()
         if self.group.removed:
             self._home.drop_soon(self)
+
+    def _decided(self, entries: list[Entry]) -> None:
+        """Whenever a step is complete, the one before leaves memory. A promise still brings the newest entries."""
+        self._open_step_bytes += weight(entries) + len(entries) * OBJECT_BYTES
+        if self._open_step_bytes < self._home.step_bytes():
+            return
+        first, last = self.group.first_slot, self._step_end
+        self._step_end, self._open_step_bytes = entries[-1].slot, 0
+        if first <= last:
+            self._host.history.keep(self.stream, first, last, weight(self.group.decided(first, last)))
+            self.group.trim(last)
+            self._host.touch(self)
+            self._host.world.probe("log-replica-spilled")
+
+    def trim(self, slot: int) -> None:
+        """Let go of the log before a slot that the storage replicas have, on disk and in memory.
+
+        That entry itself stays. A candidate may not know that it is decided, and learns it by finding it here."""
+        self._host.history.release(self.stream, slot - 1)
+        if slot > self.group.first_slot:
+            self.group.trim(slot - 1)
+            self._host.touch(self)
+
+    async def read(self, first: int) -> list[bytes]:
+        """The records of some entries on disk: from a slot on, or else from the first one that is kept after it."""
+        history = self._host.history
+        if bodies := await history.read(self.stream, first, READ_BYTES):
+            return bodies
+        runs = history.runs_before(self.stream, self.group.first_slot)
+        return await history.read(self.stream, runs[0].first, READ_BYTES) if runs and runs[0].first > first else []
 
 
 class LogReplicas:
@@ -88,6 +131,7 @@ class LogReplicas:
         self._dropping: dict[tuple[str, int], None] = {}
         host.rpc.register_async(calls.STAND_IN, self._on_make, tuple[str, str, int, Snapshot])
         host.rpc.register(calls.STAND_IN_BASE, self._on_base, tuple[str, int, Snapshot])
+        host.rpc.register_async(calls.STAND_IN_LOG, self._on_read, tuple[str, int])
 
     def __iter__(self) -> Iterator[LogReplica]:
         return iter(self._here.values())
@@ -101,6 +145,18 @@ class LogReplicas:
     def start(self) -> None:
         self._world.spawn(self._ask_forever(), "log-replicas")
 
+    def step_bytes(self) -> float:
+        """Half of the memory that each log replica may have for decided entries."""
+        limits = self._host.config.limits
+        return min(limits.stand_in_step_bytes, limits.memory_bytes * LOG_SHARE / max(1, len(self)) / 2)
+
+    async def _on_read(self, sender: str, params: tuple[str, int]) -> list[bytes]:
+        group, first = params
+        for replica in [replica for replica in self if replica.spec.group == group]:
+            if bodies := await replica.read(first):
+                return bodies
+        return []
+
     # --- coming ---
 
     async def _on_make(self, sender: str, plan: tuple[str, str, int, Snapshot]) -> bool:
@@ -108,7 +164,6 @@ class LogReplicas:
         group, table, replica, snapshot = plan
         if replica < LOG_REPLICAS_FROM:
             raise RpcError("malformed", f"{replica} is not the id of a log replica")
-        await self._host.recovered.wait()
         if self.find(group, replica) is None:
             made = self._add(ReplicaSpec(group, table, b"", b"", replica, None), HardState.fresh_above(snapshot))
             wal = self._host.wal
@@ -172,6 +227,7 @@ class LogReplicas:
         if self._here.pop(key, None) is not None:
             self._host.neighbours.forget(replica.stream)
             replica.close()
+            self._host.history.release(replica.stream, inf)
             wal = self._host.wal
             wal.begin(replica.stream)
             wal.append(replica.stream, HARD_STATE, codec.TOMBSTONE)
@@ -204,9 +260,8 @@ class LogReplicas:
             wanted, trim = answer
             if not wanted:
                 self.drop_soon(replica)
-            elif trim >= group.first_slot:
-                group.trim(trim)
-                self._host.touch(replica)
+            else:
+                replica.trim(trim)
             return
 
     def status(self) -> list[dict[str, Any]]:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from cluster.core.capacity.buckets import Bucket
 from cluster.core.partition.memtable import Write, size_of
+from cluster.core.paxos.log import weight
+from cluster.core.paxos.messages import Accept, Message
 from cluster.node.config import Limits
 from cluster.node.replicas.replica import Replica
 from cluster.world import ObjectStore, World
@@ -29,6 +31,24 @@ BREAK_S = 5.0
 IDLE_ENTRIES_PER_S = 10.0
 """Barriers and elections alone stay below it."""
 SAMPLE_S = 0.25
+
+
+def floods(message: Message, replica: Replica, catch_up_bytes: int | None) -> bool:
+    """Whether entries would fill a follower's disk, or reach it faster than its B-tree takes the rows, which would fill
+    the memory. It falls behind on committed entries early, since that delays no client. Other entries are expected.
+
+    ``catch_up_bytes``: the most log that it may lack and still be given, if its disk is short of room."""
+    if not isinstance(message, Accept) or not message.entries:
+        return False
+    if replica.rows.congested:
+        return True
+    behind, size = message.commit - message.prev_slot, weight(message.entries)
+    if catch_up_bytes is not None and behind * size / len(message.entries) > catch_up_bytes:
+        return True
+    if behind > 0 and replica.readable and not replica.rows.keeps_up:
+        return True
+    replica.rows.expect(size)
+    return False
 
 
 class ClientLoad:

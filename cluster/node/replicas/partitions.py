@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
+from cluster.core.capacity.room import DiskUse
 from cluster.core.partition.machine import Done, Proposer
 from cluster.core.partition.memtable import MergedRange
 from cluster.core.partition.retention import Hold
@@ -181,6 +182,9 @@ class Partitions:
     def archived(self, group: str) -> int | None:
         """The last slot that is known to be archived; None without an archive."""
         return self._host.archived(group)
+
+    def disk_use(self) -> DiskUse:
+        return self._host.trees.disk_use()
 
     def archive_soon(self) -> None:
         self._host.archive_soon()

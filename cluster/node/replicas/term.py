@@ -17,7 +17,8 @@ from functools import partial
 from typing import Any, Generic, Protocol, TypeVar
 
 from cluster.core.archive import SEGMENT_BYTES
-from cluster.core.partition.machine import NOT_LEADER, Done
+from cluster.core.capacity.room import Refusing
+from cluster.core.partition.machine import NOT_LEADER, OVERLOADED, Done
 from cluster.core.partition.memtable import Write
 from cluster.core.paxos.errors import Busy, NotLeader
 from cluster.core.ranges import Row
@@ -92,8 +93,18 @@ class Term:
         return self._replica.applied
 
     def keeps_up(self) -> bool:
-        """Whether the B-tree keeps up with the log. If not, more rows would fill the memory."""
-        return self._replica.rows.keeps_up
+        """Whether the B-tree keeps up with the log, and the disks have room. If not, more rows would fill either."""
+        return self._replica.rows.keeps_up and self._refusing < Refusing.ALL_BUT_DELETES
+
+    @property
+    def _refusing(self) -> Refusing:
+        """Rows that follow from acknowledged writes, as in an index or another region, do not count as growth."""
+        shortage = self.machine.shortage
+        return Refusing.NOTHING if shortage is None else shortage.refusing
+
+    async def until_may_grow(self) -> None:
+        """Wait until the members' disks have room for new data."""
+        await self.until(lambda: not self._refusing, ROOM_LOOK_S)
 
     async def until_room(self) -> None:
         """Wait until a bulk writer may go on: it must outrun neither the B-tree nor a working archive. One that is
@@ -176,6 +187,8 @@ class Term:
         machine, again = self.machine, partial(self._decide, keys, act, done)
         if not self.lasts:  # reading the rows took time
             done(NOT_LEADER, None)
+        elif self._refusing >= Refusing.ALL_BUT_DELETES:
+            done(OVERLOADED, None)
         elif machine.admits(done, new_writes=True) and (found := machine.gather(keys, again)) is not None:
             machine.after_proposals(keys, act(dict(zip(keys, found, strict=True))), done)
 

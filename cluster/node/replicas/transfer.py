@@ -5,16 +5,19 @@ B-tree at one position open for as long as the receiver keeps asking.
 
 What comes is put into a new B-tree beside the old one, which it replaces once it is whole. Meanwhile a replica whose
 B-tree is sound goes on with it, applies what the log brings, and may catch up by that alone: then it leads, answers
-reads, and needs no snapshot any more. One whose B-tree is not to be trusted serves nothing until it is replaced.
+reads, and needs no snapshot any more. One whose B-tree is not to be trusted serves nothing until it is replaced. Nor
+does one whose disk has no room for both: its old B-tree goes first.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import msgspec
 
+from cluster.core.capacity.room import FOR_GROWTH
 from cluster.core.partition.memtable import size_of
 from cluster.core.paxos import causes
 from cluster.core.paxos.configuration import Member
@@ -37,6 +40,10 @@ OFFER_INTERVAL_S = 1.0
 CALL_TIMEOUT_S = 5.0
 RETRY_S = 0.5
 ATTEMPTS_PER_CHUNK = 3
+NO_ROOM = "no-room"
+NO_ROOM_RETRY_S = 60.0
+MAKES_WAY_SHARE = 1 / 16
+"""Of the disk. To delete a smaller B-tree for the sake of its successor would hardly help."""
 REPLAY_BYTES = 1 << 20
 REPLAY_ENTRIES = 256
 """Log entries put into a B-tree in one transaction when it is filled from the log."""
@@ -96,6 +103,8 @@ class Transfer:
         self._taking: dict[str, list[str] | None] = {}
         """Groups whose rows are being taken, and from which nodes. None stands for the members at each attempt: they
         change, and a new learner may not know any yet."""
+        self._misfits: WeakKeyDictionary[Replica, tuple[int, float]] = WeakKeyDictionary()
+        """The size that a copy had when the disk ran out of room, and when to try again."""
         trees.rebuild = self.rebuild
         rpc.register(calls.SNAPSHOT_OFFER, self._on_offer, tuple[str, int])
         rpc.register_async(calls.SNAPSHOT_OPEN, self._on_open, str)
@@ -206,7 +215,9 @@ class Transfer:
         self._take(replica.spec.group, None if sources is None else [n for n in self._peers(replica) if n in sources])
 
     def _peers(self, replica: Replica) -> list[str]:
-        return [m.node for m in replica.group.config.members() if m.node != self._name and not m.log_only]
+        """A new learner may know only its leader: the log that names the members may be gone before it gets there."""
+        nodes = [member.node for member in replica.group.config.members() if not member.log_only]
+        return [node for node in dict.fromkeys([*nodes, replica.group.leader_node]) if node not in ("", self._name)]
 
     def is_taking(self, group: str) -> bool:
         """Whether a group's B-tree here is about to be replaced."""
@@ -236,6 +247,8 @@ class Transfer:
             # beginning or, where that is trimmed, another is taken.
             async with replica.tree_lock:
                 await self._world.offload(replica.tree.destroy)
+        if not self._has_room_to_try(replica):
+            return False
         sources = self._taking[group]
         leader = replica.group.leader_node  # only it can hold the log for a replica that falls behind during the copy
         for source in sorted(
@@ -247,9 +260,28 @@ class Transfer:
                 return not replica.damaged
             except (RpcError, ImageDamaged) as error:
                 self._world.event("snapshot-failed", group=group, source=source, why=str(error))
+                if isinstance(error, RpcError) and error.code == NO_ROOM:
+                    return False
         if not replica.damaged:
             return True  # the leader offers again
         return replica.log.first_slot == 1 and await self._replay(replica)
+
+    def _has_room_to_try(self, replica: Replica) -> bool:
+        """Whether a copy may get further than the last one that did not fit. The source's rows may have become fewer,
+        too, so it is tried again after a while in any case."""
+        needed, retry_at = self._misfits.get(replica, (0, 0.0))
+        return self._world.now() >= retry_at or self._trees.disk_use().leaves(FOR_GROWTH, after_bytes=needed)
+
+    async def _check_room(self, replica: Replica, copy: Tree) -> None:
+        """Raise :class:`RpcError` before a copy fills the disk. An outdated B-tree makes way for the next attempt."""
+        if await self._trees.has_room_for_copy():
+            return
+        is_outdated = self._here(replica) and not replica.damaged and replica.group.role is not Role.LEADER
+        if is_outdated and replica.tree.size_bytes >= MAKES_WAY_SHARE * self._trees.disk_use().size:
+            self.rebuild(replica, "the disk has no room for a snapshot beside its outdated B-tree")
+        else:
+            self._misfits[replica] = copy.size_bytes, self._world.now() + NO_ROOM_RETRY_S
+        raise RpcError(NO_ROOM, f"the disk of {self._name} is nearly full")
 
     async def _replay(self, replica: Replica) -> bool:
         """Fill a new B-tree from this replica's own log, which still reaches back to the group's first entry: the way
@@ -350,6 +382,7 @@ class Transfer:
         try:
             while rows := await self._chunk(source, session, number):
                 await self._world.offload(tree.fill, 0, rows)
+                await self._check_room(replica, tree)
                 number += 1
                 count += len(rows)
                 replica.copied_bytes += size_of(rows)

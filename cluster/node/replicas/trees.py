@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from cluster.core.capacity.room import FOR_REPAIR, FOR_WRITES, DiskUse
 from cluster.core.partition.budget import TAIL_SHARE, UNCHECKPOINTED_SHARE, tail_limits
 from cluster.core.partition.memtable import Memtable, MergedRange
 from cluster.core.paxos.messages import Snapshot
@@ -43,6 +44,12 @@ PIECE_BYTES = 128 * 1024
 
 READ_AHEAD_ROWS = 32
 
+HOLLOW_BYTES = 256 << 10
+"""Fewer free pages than this are not worth a checkpoint."""
+SHRINK_BYTES_MAX = 4 << 20
+"""Reads wait while pages are moved."""
+CLEAN_UP_LOOKS, CLEAN_UP_LOOK_S = 40, 0.25
+
 DIGEST_PAUSE_S = 0.002
 """Between two pieces of a digest, each of some hundred rows."""
 
@@ -64,6 +71,11 @@ def _needs_checkpoint(replica: Replica) -> bool:
     return bool(unsaved or replica.log.can_shrink(tree.checkpointed))
 
 
+def _is_hollow(replica: Replica) -> bool:
+    is_sound = not replica.closed and not replica.damaged
+    return is_sound and replica.tree.can_shrink and replica.tree.free_bytes >= HOLLOW_BYTES
+
+
 class Trees:
     """One flusher and one checkpointer for all replicas of a node."""
 
@@ -71,7 +83,8 @@ class Trees:
         self._world = world
         self._replicas = replicas
         self._limits = limits
-        self._keeper: LogKeeper
+        self.keeper: LogKeeper
+        """Set as soon as the log is open: a rebuild may ask for room while the node still recovers."""
         self.rebuild: Callable[[Replica, str], None]
         """``rebuild(replica, why)`` replaces a damaged B-tree. The node's ``Transfer`` puts its own in place."""
         self.trim: Callable[[Replica, int], object] = lambda replica, checkpoint: replica.log.trim(checkpoint)
@@ -79,6 +92,10 @@ class Trees:
         what is not archived yet."""
         self.on_written: Callable[[Replica], None] = lambda replica: None
         """Called with a replica whose B-tree has taken rows."""
+        self.on_round: Callable[[], None] = lambda: None
+        """Called after a round of checkpoints and its clean-up."""
+        self.saved_bytes = 0
+        """Of all log that the node has written in this life, the part that was there before that round."""
         self._wanted: dict[str, Replica] = {}
         self._staging = GroupLocks()
         self._wake = asyncio.Event()
@@ -86,18 +103,23 @@ class Trees:
         self._entries_left = 0
         """In memory after the last round of checkpoints."""
         self._checkpoint_due = asyncio.Event()
+        self._is_checkpoint_urgent = False
+        self._is_giving_back = False
         self._flushed_bytes = 0
         """Since the last round of checkpoints began."""
         self.load = ClientLoad(world, replicas)
         self.pacer = Pacer(world, self.load, limits)
         self.pool = Pool(
-            world.pages, world.log.prove, connections_max=limits.open_trees, preserved_bytes_max=limits.preserved_bytes
+            world.pages,
+            world.log.prove,
+            connections_max=limits.open_trees,
+            preserved_bytes_max=limits.preserved_bytes,
+            has_room=self._has_free_space,
         )
         self.digester: Callable[[int | None], Digester] = Digester
         """Makes what sums up the rows at a barrier."""
 
-    def start(self, keeper: LogKeeper) -> None:
-        self._keeper = keeper
+    def start(self) -> None:
         self._world.spawn(self._flush_forever(), "flush")
         self._world.spawn(self._checkpoint_forever(), "checkpoint")
 
@@ -301,6 +323,11 @@ class Trees:
 
     # --- checkpoints ---
 
+    def checkpoint_soon(self) -> None:
+        """Begin a round of checkpoints at once, after which old log is deleted."""
+        self._is_checkpoint_urgent = True
+        self._checkpoint_due.set()
+
     def _is_behind(self) -> bool:
         return self._flushed_bytes > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
 
@@ -313,7 +340,7 @@ class Trees:
         return new * OBJECT_BYTES > self._limits.memory_bytes * UNCHECKPOINTED_SHARE
 
     async def _checkpoint_forever(self) -> None:
-        limits, segment = self._limits, self._keeper.segment
+        limits, segment = self._limits, self.keeper.segment
         while True:
             timer = self._world.call_at(next_turn(self._world, limits.checkpoint_s), self._checkpoint_due.set)
             await self._checkpoint_due.wait()
@@ -322,29 +349,36 @@ class Trees:
             written = sum(replica.log_bytes for replica in self._replicas.values())
             self._checkpointed_at = min(self._checkpointed_at, written)  # some of it by replicas that are gone
             # Small batches, and replicas that come and go, fill the log with what nobody counts.
-            newest = self._keeper.segment
+            newest = self.keeper.segment
             is_long = written - self._checkpointed_at >= limits.checkpoint_log_bytes
-            if is_long or newest != segment or self._has_many_new_entries():
+            is_urgent, self._is_checkpoint_urgent = self._is_checkpoint_urgent, False
+            is_due = is_long or is_urgent or newest != segment or self._has_many_new_entries()
+            if is_due:
+                log_bytes = self.keeper.written_bytes
                 is_idle = written == self._checkpointed_at
                 segment, self._checkpointed_at = newest, written
                 await self._checkpoint_all()
+                self.saved_bytes = log_bytes
                 if not is_idle:  # or rewriting could fill the next segment, and go on for ever
-                    self._keeper.compact()
-            elif self._keeper.has_retired:
+                    self.keeper.compact()
+            elif self.keeper.has_retired:
                 self._end_holds()
-            await self._keeper.free_disk()
+            await self.keeper.free_disk()
+            if is_due:
+                self.on_round()
 
     async def _checkpoint_all(self) -> None:
         self._flushed_bytes = 0
         self._limit_tails()
+        await self.keeper.begin_round()
         for replica in list(filter(_needs_checkpoint, self._replicas.values())):
             await self.checkpoint(replica)
-            await self._keeper.restate(replica)
+            await self.keeper.restate(replica)
             if self._is_behind() and self._replicas:  # a round over hundreds of B-trees takes seconds
                 self._flushed_bytes = 0
                 await self.checkpoint(max(self._replicas.values(), key=lambda it: it.log.cached_bytes))
         self._entries_left = self._cached_entries()
-        await self._keeper.retire()
+        await self.keeper.retire()
 
     def _end_holds(self) -> None:
         """Let go of log whose hold has ended since the last checkpoint. An idle node may not have another for long."""
@@ -373,3 +407,43 @@ class Trees:
                 replica, self._world.offload(replica.tree.checkpoint), "checkpoint"
             )
             return None if replica.damaged else position  # a read may have found damage, and the rebuild needs the log
+
+    # --- space ---
+
+    def disk_use(self) -> DiskUse:
+        return self.keeper.disk_use()
+
+    def _has_free_space(self, size: int) -> bool:
+        """For the disk threads, which must not look at the log's segments."""
+        free, whole = self._world.log.space()
+        return free - size >= FOR_WRITES * whole
+
+    async def has_room_for_copy(self) -> bool:
+        """Whether a copy may go on. If the room is there, but taken or promised to log, this waits for a checkpoint."""
+        for _ in range(CLEAN_UP_LOOKS):
+            use = self.keeper.use_when_restated()
+            unsaved = self.keeper.written_bytes - self.saved_bytes
+            if not use.leaves(FOR_REPAIR) or use.free - 2 * unsaved >= FOR_WRITES * use.size:
+                return use.leaves(FOR_REPAIR)
+            self.checkpoint_soon()
+            await self._world.sleep(CLEAN_UP_LOOK_S)
+        return False
+
+    def give_back_space(self, step_bytes: int) -> None:
+        """Begin to return the B-trees' free pages to the file system, so many bytes in each checkpoint."""
+        hollow = [replica for replica in self._replicas.values() if _is_hollow(replica)]
+        if hollow and not self._is_giving_back:
+            self._is_giving_back = True
+            self._world.spawn(self._shrink(hollow, min(step_bytes, SHRINK_BYTES_MAX)), "shrink")
+
+    async def _shrink(self, replicas: list[Replica], step_bytes: int) -> None:
+        for replica in replicas:
+            while _is_hollow(replica):
+                async with replica.tree_lock:
+                    if not _is_hollow(replica):
+                        break
+                    work = self._world.offload(replica.tree.shrink, step_bytes)
+                    await self._guard(replica, work, "write")
+                await self._checkpoint_tree(replica)
+                self._world.probe("tree-shrunk")
+        self._is_giving_back = False

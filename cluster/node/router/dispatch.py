@@ -83,6 +83,13 @@ def unavailable() -> ApiError:
     return ApiError("ServiceUnavailableException", "The service is temporarily unable to handle the request.")
 
 
+class NoRoom(ApiError):
+    """A write was refused for want of disk space. Like :func:`unavailable`, it had no effect."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(unavailable().kind, why)
+
+
 class Parted(ApiError):
     """A split has put the items of one request into different groups. The refusal changed nothing."""
 
@@ -255,7 +262,7 @@ class Dispatch:
         if error.code == KEY_DISABLED:
             raise key_disabled(error.detail) from error
         if error.code == "overloaded":
-            raise unavailable() from error
+            raise (NoRoom(error.detail) if isinstance(error.detail, str) else unavailable()) from error
         if not call.again:
             raise may_have_happened() from error
         return ""

@@ -24,6 +24,7 @@ from cluster.api.operation import Services
 from cluster.core.access.directory import KEY_DISABLED, is_key_disabled
 from cluster.core.commands import Command
 from cluster.core.errors import ApiError, invalid
+from cluster.core.partition.machine import OVERLOADED
 from cluster.core.probes import probe
 from cluster.core.transactions import (
     CANCELLING,
@@ -42,7 +43,7 @@ from cluster.core.transactions import (
     unchanged,
 )
 from cluster.node import calls
-from cluster.node.router.dispatch import BACKOFF_S, Dispatch, Parted, may_have_happened, unavailable
+from cluster.node.router.dispatch import BACKOFF_S, Dispatch, NoRoom, Parted, may_have_happened, unavailable
 from cluster.node.router.transaction_ledger import LedgerRow, TransactionLedger
 from cluster.node.routes import CachedTable
 from cluster.node.rpc import Method
@@ -257,6 +258,8 @@ class TransactionCoordinator:
                     votes[place] = vote
             elif is_key_disabled(answer):
                 votes[group.places[0]] = Vote(KEY_DISABLED, answer.message)
+            elif isinstance(answer, NoRoom):
+                votes[group.places[0]] = Vote(OVERLOADED, answer.message)
         return votes
 
     async def _commit(
@@ -375,8 +378,10 @@ def _is_late(votes: Sequence[Vote | None]) -> bool:
 
 
 def _shown(votes: Sequence[Vote | None]) -> list[Vote]:
-    """Convert transaction votes to their client-facing form. A disabled key is not a per-item reason, and is raised."""
+    """Convert transaction votes to their client-facing form. Reasons that are not an item's are raised."""
     for vote in votes:
+        if vote is not None and vote.code == OVERLOADED:
+            raise NoRoom(vote.message)
         if vote is not None and vote.code == KEY_DISABLED:
             raise invalid(vote.message)
     shown = [vote if vote is not None else Vote() for vote in votes]

@@ -8,13 +8,14 @@ from cluster.core.commands import Command
 from cluster.core.paxos import causes
 from cluster.node import calls
 from cluster.node.archive.archiver import Archiver, archive_status
+from cluster.node.archive.missing_log import MissingLogReader
 from cluster.node.config import NodeConfig
 from cluster.node.replicas.answers import pass_on, replying
 from cluster.node.replicas.groups import GroupServices
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.partitions import Partitions
 from cluster.node.replicas.replica import Replica
-from cluster.node.replicas.scrub_rows import RowScrub
+from cluster.node.replicas.scrub.rows import RowScrub
 from cluster.node.replicas.splits.service import SplitService
 from cluster.node.rpc import Responder, Rpc
 from cluster.node.storage.backups.verifying import ArchiveCheck
@@ -62,6 +63,7 @@ class StorageNode:
         self.propagator = IndexSender(terms)
         self.index_rows = IndexReceiver(partitions, self.admission)
         self.backfills = Backfills(terms)
+        MissingLogReader(self.host)
         self.archiver = None if world.objects is None or config.archive is None else Archiver(self.host, world.objects)
         self.restorer = None if world.objects is None or config.archive is None else Restorer(terms, world.objects)
         self.backup_worker = BackupWorker(partitions, self.keyring)
@@ -106,6 +108,7 @@ class StorageNode:
             "log_replicas": self.host.log_replicas.status(),
             "scrub": self.scrubber.status(),
             "verified": self.verification.status(),
+            **self.host.space.status(),
             **archive_status(self.archiver),
         }
 

@@ -1,7 +1,7 @@
 """The background scrub of a storage node, at a bounded rate.
 
 Two things go round for ever. The disk: every page and every batch of the log is read past the caches
-(:mod:`cluster.node.replicas.scrub_disk`). And the rows: of each group that is led here the replicas are compared at a
+(:mod:`cluster.node.replicas.scrub.disk`). And the rows: of each group that is led here the replicas are compared at a
 barrier, and one that differs is healed from those that agree, and looked at again. The archive and other regions follow
 (:mod:`.verification`).
 
@@ -21,7 +21,7 @@ from cluster.node.storage.verification import Verification
 
 if TYPE_CHECKING:
     from cluster.node.replicas.partitions import Partition, Partitions
-    from cluster.node.replicas.scrub_disk import DiskScrub
+    from cluster.node.replicas.scrub.disk import DiskScrub
 
 REST_S = 1.0
 """Between two rounds over the disk."""

@@ -1,7 +1,8 @@
 """Tells the control plane which partitions should be split, and where (:mod:`cluster.core.splits.choice`).
 
 Keys are sampled only while a replica is near its partition's cap, by followers too, since they serve eventual reads.
-A partition is weighed only once its B-tree is as large as the limit, and again after it has taken more writes.
+A partition is weighed only once its B-tree is as large as the limit, and again after it has taken more writes. Where
+there are further nodes, a quarter of a disk is a limit, too: the halves can then move apart.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from cluster.core import formats
+from cluster.core.capacity.room import FOR_GROWTH, PARTITION_MAX
+from cluster.core.placement import REPLICAS
 from cluster.core.side import END
 from cluster.core.splits import choice
 from cluster.core.splits.choice import Advice, Weights
@@ -108,9 +111,10 @@ class SplitAdvisor:
 
     async def _watch_size(self, term: Term, partition: Partition) -> None:
         """Advise a split for the rest of the term if the partition is too large. Otherwise schedule the next check."""
-        due_at_bytes = partition.applied_bytes + self._cap.bytes // WEIGHINGS
+        limit = self._size_limit()
+        due_at_bytes = partition.applied_bytes + limit // WEIGHINGS
         try:
-            advice = await self._size_advice(partition)
+            advice = await self._size_advice(partition, limit)
         except RpcError:  # its B-tree is being rebuilt
             advice, due_at_bytes = None, 0
         while advice is not None:
@@ -118,14 +122,26 @@ class SplitAdvisor:
             if not advice.key:
                 break
             await term.sleep(REPEAT_S)
+            if self._would_crowd(limit):
+                break
         self._size_checks.of(term).due_at_bytes = due_at_bytes
 
-    async def _size_advice(self, partition: Partition) -> Advice | None:
+    def _size_limit(self) -> int:
+        use = self._partitions.disk_use()
+        of_disk = int(PARTITION_MAX * use.size)
+        has_spare_nodes = len(self._partitions.config.of_role("storage")) > REPLICAS
+        return min(self._cap.bytes, of_disk) if has_spare_nodes else self._cap.bytes
+
+    def _would_crowd(self, size: int) -> bool:
+        """Whether the copy for a split that is only for the disk's sake would itself cause a shortage."""
+        return size < self._cap.bytes and not self._partitions.disk_use().leaves(FOR_GROWTH, after_bytes=size)
+
+    async def _size_advice(self, partition: Partition, limit: int) -> Advice | None:
         size = await partition.bytes_on_disk()
-        if size is not None and size < self._cap.bytes:
+        if size is not None and (size < limit or self._would_crowd(size)):
             return None
         weights = await self._weigh(partition)
-        if weights.total < self._cap.bytes:
+        if weights.total < limit:
             return None
         key, _ = choice.halve(_range(partition), weights.marks, collections=_whole(partition))
         return Advice(choice.SIZE, key) if key else Advice(choice.ONE_COLLECTION)

@@ -125,7 +125,7 @@ def path_of(format: int) -> Path:
 
 
 def fingerprint(format: int) -> str:
-    """Return the short hash that identifies a format's schema file in the table in ``docs/releases.md``."""
+    """Return the short hash that identifies a format's schema file in the manual's table of formats."""
     return hashlib.sha256(path_of(format).read_bytes()).hexdigest()[:8]
 
 

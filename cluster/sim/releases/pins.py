@@ -13,7 +13,7 @@ from cluster.core.paxos.messages import DATA
 from cluster.node.replicas import codec
 from cluster.sim.releases.describe import Layout, path_of
 
-RELEASES: Final = {"cac151b": 1, "ca178b3": 2, "6f89e37": 3, "3b07d4b": 4, "48a514d": 5, "ea3fb3e": 6}
+RELEASES: Final = {"cac151b": 1, "ca178b3": 2, "6f89e37": 3, "3b07d4b": 4, "48a514d": 5, "ea3fb3e": 6, "1d0a1e8": 7}
 """The commits that were released, and the newest format that each reads. Their pins never change."""
 
 SCALARS: Final[dict[str, tuple[type, ...]]] = {

@@ -1,4 +1,4 @@
-"""What lists and registers share when dependencies between transactions are inferred from their reads.
+"""The base for inferring dependencies between transactions from their reads, shared by list and register histories.
 
 A transaction without an answer counts as committed once one of its writes was read. From then on its conditions are
 reads, and its other writes are owed, like those of an acknowledged one.

@@ -1,4 +1,4 @@
-"""Cycles of dependencies between transactions, and the anomaly that each proves [Adya; Elle].
+"""Finds cycles of dependencies between transactions, and names the isolation anomaly that each proves [Adya; Elle].
 
 Nodes are numbers, edges have kinds: ``ww`` (the other overwrote it), ``wr`` (the other read it), ``rw`` (the other
 overwrote what it had read), ``process`` (the same client ran the other later), ``rt`` (it ended before the other
@@ -38,6 +38,8 @@ class CycleEdge(NamedTuple):
 
 
 class Cycle(NamedTuple):
+    """A cycle of dependencies between transactions, which proves an isolation anomaly."""
+
     steps: tuple[CycleEdge, ...]
 
     @property

@@ -1,4 +1,4 @@
-"""Histories of appends to lists and of their reads, as dependencies between transactions [Elle].
+"""Infers the dependencies between transactions from a history of appends to lists and reads of them [Elle].
 
 Where every append to a key has its own id, a list tells the whole history of the key: who wrote what before whom, and
 which version a read saw. Every read is a prefix of the key's longest read, so only its length is kept. The history is
@@ -19,7 +19,7 @@ from reports.checkers.isolation.graph import RW, WR, WW
 
 
 class Append(NamedTuple):
-    """All that one transaction appends to one key."""
+    """The elements that one transaction appends to the list under one key."""
 
     txn: int
     ids: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Histories of writes to registers and of their reads, as dependencies between transactions [Elle].
+"""Infers the dependencies between transactions from a history of writes to registers and reads of them [Elle].
 
 A value names its writer, but not the version that it replaced. Only two things are certain: the initial version,
 None, is the first, and a transaction's write follows the version that it read. The rest of the order is left to
@@ -18,6 +18,8 @@ from reports.checkers.isolation.graph import WR
 
 @dataclass(slots=True)
 class RegisterHistory:
+    """The transactions that wrote and read each value of one register."""
+
     writers: dict[Hashable, int] = field(default_factory=dict)
     """By value, of the transactions that may have committed."""
     aborted: dict[Hashable, int] = field(default_factory=dict)

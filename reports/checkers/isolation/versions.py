@@ -28,7 +28,7 @@ Guesses = frozenset[int]
 
 
 class Pair(NamedTuple):
-    """Two writers of a key."""
+    """Two transactions that wrote the same key, in a supposed order of their writes."""
 
     key: str
     earlier: int

@@ -1,4 +1,4 @@
-"""The losses that a durability window allows, and the history as it would be without them.
+"""Finds the lost writes that a promised durability window allows, and rewrites the history as it would be without them.
 
 A fault may have lost a write that lies within the window around the moment at which it struck, and that nobody saw once
 it was healed. Such a write counts as unanswered, and the reads that saw it no longer see it. Nothing else changes.
@@ -87,7 +87,10 @@ def within_window(writes: Sequence[Write], strikes: Sequence[Strike], window_s: 
 
 
 class AllowedLosses:
-    """The histories that have to keep a model if the history itself does not."""
+    """Rewrites a history without the lost writes that the promised durability window allows.
+
+    If the recorded history breaks its consistency model, the rewritten ones are checked in its place.
+    """
 
     def __init__(self, pairs: Pairs, promises: Promises, strikes: Sequence[Strike]) -> None:
         self._pairs = pairs

@@ -13,13 +13,13 @@ from msgspec.structs import replace
 from blackstart.excuses import Excuse
 from blackstart.history import BOUNDED_STALENESS, EVENTUAL, Call, Model
 from blackstart.workload import Workload
-from loadgen.workloads import workload_named
 from reports.checkers.evidence import Check, History, conclude, seconds
 from reports.checkers.promises.allowed import AllowedLosses, Pairs
 from reports.checkers.promises.staleness import ages_s
 from reports.checkers.promises.strikes import strikes_of
 from reports.checkers.workloads import sessions
 from reports.checkers.workloads.queue import AT_MOST_ONCE
+from reports.checkers.workloads.registry import workload_named
 from reports.checkers.workloads.strength import strongest
 from reports.checkers.workloads.verdict import NEED_EVERY_KEY, judge
 from reports.histories.calls import Recording
@@ -27,6 +27,7 @@ from reports.histories.runs import calls_of
 from reports.phrases import counted, latency, listed, shortened
 from reports.rundir import CheckResult, Finding, RunDir
 from reports.rundir.verdict import ModelResult
+from reports.violations import tally
 
 NAME = "consistency"
 _SURVEY_BUDGET = 100_000
@@ -43,12 +44,15 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         allowed = AllowedLosses(pairs, promises, strikes_of(run, history.start_ns))
     workload = workload_named(promises.workload)
     models, findings, excused = [], [], []
+    times_s: list[float] = []
     for promised in dict.fromkeys(promises.consistency.values()):
         nodes = [node for node, model in promises.consistency.items() if model == promised]
         result = _judge(pairs, allowed, nodes, workload, Model.parse(promised))
         models.append(_survey(pairs, allowed, nodes, workload, promised, result))
         findings += result.findings
         excused += result.excused
+        for boot_s, count in result.found_at:
+            times_s += [boot_s - history.start_ns / 1e9] * count
     _add_nodes_and_times(findings, pairs, history.start_ns)
 
     def describe(result: str) -> str:
@@ -58,7 +62,9 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         NAME, history, len(pairs), findings,
         unsure=describe("unknown"), fine=describe("ok"), bad=lambda _: describe("failed"),
     )  # fmt: skip
-    return result if history.problems else replace(result, models=models, excused=excused)
+    if history.problems:
+        return result
+    return replace(result, models=models, excused=excused, found_at=tally(times_s))
 
 
 def _add_nodes_and_times(findings: list[Finding], pairs: Pairs, start_ns: int) -> None:

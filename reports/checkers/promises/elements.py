@@ -1,11 +1,14 @@
-"""The workloads seen alike: a call puts elements into keys, and sees elements there. A register holds one element."""
+"""Extracts the values that a call wrote or saw under each key, in one form for all workloads.
+
+A call puts elements into keys, and sees elements there. A register holds one.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Hashable
 
 from blackstart.history import Call
-from loadgen.workloads import workload_named
+from reports.checkers.workloads.registry import workload_named
 from reports.rundir.records import Promises
 
 Element = tuple[Hashable, Hashable]

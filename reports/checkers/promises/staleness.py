@@ -1,4 +1,6 @@
-"""The age of a read: how long before it began the oldest write that it missed had been acknowledged.
+"""Measures how stale each read of a history was.
+
+A read's age is how long before it began the oldest write that it missed had been acknowledged.
 
 Only writes that it certainly missed count, so an age is a lower bound. Values must be unique.
 """

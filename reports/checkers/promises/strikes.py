@@ -1,4 +1,4 @@
-"""When the faults of a run struck, and which lost writes each can explain."""
+"""Reads when each fault of a run took effect, and decides which lost writes it can explain."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _DOOMING = frozenset(
 
 
 class Write(NamedTuple):
-    """The times that decide whether a fault may have lost a write."""
+    """A write's position in the history, with the times that decide whether a fault may have lost it."""
 
     number: int
     """Its position in the history."""
@@ -26,7 +26,10 @@ class Write(NamedTuple):
 
 
 class Strike(NamedTuple):
-    """One fault. It struck at some time between ``began_ns`` and ``injected_ns``."""
+    """An injected fault with its times, which decide whether it can explain a lost write.
+
+    It struck at some time between ``began_ns`` and ``injected_ns``.
+    """
 
     kind: str
     began_ns: int

@@ -1,4 +1,4 @@
-"""Durability within a window: a fault may cost the writes of the last so many seconds before it struck.
+"""Checks the promise that a fault loses at most the writes of the last so many seconds before it struck.
 
 A lost write is charged to the nearest fault that can explain it. What a fault cost reaches from the first write that it
 lost to the moment at which it struck, or to the last that it lost if that is later.

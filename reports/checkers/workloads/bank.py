@@ -1,4 +1,6 @@
-"""Transfers between accounts, and reads of all balances. Jepsen does not record the initial balances.
+"""Checks histories of transfers between accounts, and of reads of all balances.
+
+Jepsen does not record the initial balances.
 
 A transfer writes all that it reads, so snapshot isolation allows no more here than serializability does.
 """

@@ -1,4 +1,6 @@
-"""A counter that starts at 0. Most wrong reads are outside the bounds that the additions set; a search finds the rest.
+"""Checks histories of a counter that starts at 0.
+
+Most wrong reads are outside the bounds that the additions set; a search finds the rest.
 
 Replicas of an eventually consistent counter may apply additions in any order, so only its final reads are searched.
 """

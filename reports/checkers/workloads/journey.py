@@ -1,4 +1,4 @@
-"""The fate of one unique value that was written to an application.
+"""Checks whether a unique value that was written to an application is there afterwards, exactly once.
 
 A read that fails proves nothing. Nothing is promised of a write without an acknowledgement, except that it happened at
 most once. A successful read that lacks the value counts against the application if it began after the value was due.

@@ -1,4 +1,4 @@
-"""A string with get, put and append, as in Porcupine's key-value histories. It is empty at first."""
+"""Checks histories of a string with get, put and append, like Porcupine's key-value ones. It is empty at first."""
 
 from __future__ import annotations
 

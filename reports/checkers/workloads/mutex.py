@@ -1,4 +1,4 @@
-"""A lock that is free at first. As in Knossos, any process may release it."""
+"""Checks histories of a lock that is free at first. As in Knossos, any process may release it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""A queue. A dequeue of nil found it empty; a drain stands for dequeues in any order, of which one found it empty.
+"""Checks histories of a queue.
+
+A dequeue of nil found it empty; a drain stands for dequeues in any order, of which one found it empty.
 
 ``linearizable`` means first in, first out. With unique messages and no unanswered dequeue, that holds exactly if no
 message is unexpected, duplicated or overtaken and the queue never seems empty when it cannot be (Henzinger, Sezgin and

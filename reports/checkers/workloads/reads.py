@@ -1,4 +1,4 @@
-"""What the weak consistency models ask of reads."""
+"""Selects a history's successful or final reads, and relaxes their timing, for checks of weak consistency models."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the workload that a history belongs to."""
+"""Recognises from a history's calls which workload, such as a register or a queue, has produced it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 from blackstart.errors import InputError
 from blackstart.history import Call, Model
 from blackstart.workload import Workload
-from loadgen.workloads import BUILT_IN, workload_named
+from reports.checkers.workloads.registry import BUILT_IN, workload_named
 from reports.histories.calls import OBSERVING, Unreadable
 from reports.phrases import listed
 

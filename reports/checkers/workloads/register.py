@@ -1,4 +1,4 @@
-"""A register with read, write and compare-and-set. It holds nil at first.
+"""Checks histories of a register with read, write and compare-and-set. It holds nil at first.
 
 In every model the writes and compare-and-sets are linearizable, as on a primary with replicas that lag. The models
 differ in how old a version a read may return.

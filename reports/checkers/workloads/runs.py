@@ -1,4 +1,4 @@
-"""Checks the history of one of our runs against any model."""
+"""Checks the recorded history of a Blackstart run against a chosen consistency model."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Linearizability of calls against a sequential specification, by :mod:`reports.checkers.search`."""
+"""Checks that a history's calls are linearizable, given a function that says what each call does to the state.
+
+The search itself is in :mod:`reports.checkers.search`.
+"""
 
 from __future__ import annotations
 

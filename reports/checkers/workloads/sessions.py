@@ -1,4 +1,6 @@
-"""The session guarantees of a register (Terry et al., 1994). A session is a process.
+"""Checks a register's history for read-your-writes and monotonic reads, the session guarantees.
+
+See Terry et al., 1994. A session is a process.
 
 A read may be arbitrarily stale, but takes effect after its predecessor: its process's last acknowledged write for
 ``read-your-writes``, and its last read for ``monotonic-reads``.

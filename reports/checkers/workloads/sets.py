@@ -1,4 +1,4 @@
-"""A set that only grows. It needs no search: the sizes of the reads give their order."""
+"""Checks histories of a set that only grows. That needs no search: the sizes of the reads give their order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which models imply which."""
+"""Orders consistency models by strength: which imply which."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Transactions on lists or registers, against the isolation levels and their variants that respect an order."""
+"""Checks transactions on lists or registers against the isolation levels and their variants that respect an order."""
 
 from __future__ import annotations
 
@@ -18,6 +18,8 @@ from reports.checkers.isolation.versions import unavoidable_cycles
 
 
 class Isolation(NamedTuple):
+    """An isolation level, with the orders (of each process, of real time) that transactions must also respect."""
+
     level: Level
     orders: frozenset[str] = frozenset()
 

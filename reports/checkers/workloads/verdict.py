@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
+from msgspec.structs import replace
+
 from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, Model, Undecided
 from blackstart.workload import Workload
-from loadgen.workloads import calling
 from reports.checkers.evidence import History, conclude
 from reports.checkers.workloads.counter import OUT_OF_BOUNDS
 from reports.checkers.workloads.recognition import recognise
+from reports.checkers.workloads.registry import calling
 from reports.histories.calls import Recording
 from reports.phrases import counted, listed
 from reports.rundir import CheckResult, Finding, Problem
+from reports.violations import tally
 
 Example = tuple[Anomaly, list[Call]]
 _BUDGET_MIN = 4_000
@@ -52,7 +55,7 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
             doubt = doubt or (str(why) if key is None else f"key {key}: {why}")
             model = model._replace(budget=max(_BUDGET_MIN, model.budget // 8))  # or many hard keys would take hours
     findings = [_finding(*min(examples[kind], key=_size), len(examples[kind])) for kind in sorted(examples)]
-    return conclude(
+    result = conclude(
         model.name,
         History((), damage),
         examined,
@@ -61,6 +64,11 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
         fine=f"the model explains {counted(examined, 'operation')}",
         bad=lambda _: f"found {listed([_named(finding) for finding in findings])}",
     )
+    if not recording.timed:
+        return result
+    # An anomaly is complete with the last of its calls.
+    last_calls = [calls[-1] for of_kind in examples.values() for _, calls in of_kind if calls]
+    return replace(result, found_at=tally(call.invoked_ns / 1e9 for call in last_calls))
 
 
 def _named(finding: Finding) -> str:

@@ -6,15 +6,24 @@
     var dark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
     root.dataset.theme = dark ? "light" : "dark";
   };
+  // Not every browser unfolds the section that a link leads to.
+  function unfold() {
+    var target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+    var section = target && target.closest("details");
+    if (section) { section.open = true; target.scrollIntoView(); }
+  }
+  addEventListener("hashchange", unfold);
+  unfold();
   var svg = document.querySelector("svg.timeline"), tip = document.querySelector(".tip");
   if (!svg || !tip) { return; }
   var columns = JSON.parse(document.getElementById("columns").textContent), cursor = svg.querySelector(".cursor");
   var begin = +svg.dataset.begin, end = +svg.dataset.end, left = +svg.dataset.left, right = +svg.dataset.right;
   var width = columns.length > 1 ? columns[1].begin_s - columns[0].begin_s : 1;
-  var unknown = document.querySelector(".legend .unknown").parentNode.textContent;
+  var unknown = document.querySelector("#load-legend .unknown").parentNode.textContent;
   function ms(value) { return value === null ? "no answer" : value >= 1000 ? (value / 1000).toFixed(2) + " s" : value.toFixed(1) + " ms"; }
   function text(c) {
     var lines = [c.begin_s + " s", Math.round(c.good) + " good/s"];
+    if (c.lost) { lines.push(c.lost.toFixed(c.lost < 10 ? 1 : 0) + "/s acknowledged, and lost"); }
     if (c.failed) { lines.push(c.failed.toFixed(c.failed < 10 ? 1 : 0) + "/s refused or timed out"); }
     if (c.unknown) { lines.push(c.unknown.toFixed(c.unknown < 10 ? 1 : 0) + " " + unknown + "/s"); }
     if (c.skipped) { lines.push(c.skipped.toFixed(c.skipped < 10 ? 1 : 0) + " not sent/s"); }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from itertools import combinations
 
 import pytest
 
@@ -192,3 +193,21 @@ def test_they_let_go_of_what_a_voter_that_is_away_lacks_only_once_it_is_archived
 ) -> None:
     assert droppable({1: 100, 3: 20}, {1}, base, archived) == upto
     assert droppable({1: 100, 3: 90}, {1, 3}, 95, 50) == 90
+
+
+@pytest.mark.parametrize("config", [GROUP, with_zone_b_dark()], ids=["whole", "zone dark"])
+def test_after_any_one_or_two_losses_every_absent_voter_is_stood_in_for_while_two_storage_replicas_are_well(config):
+    voters = {member.replica for member in config.voters}
+    for away in (*combinations(voters, 1), *combinations(voters, 2)):
+        current, well = config, voters - set(away)
+        can_stand_in = sum(member.replica in well and not member.log_only for member in config.voters) >= 2
+        for number in range(len(away)):
+            if lost := absent(current, well):
+                made = Member(log_replica_id(lost, 20 + number), f"spare-{number}", "a", f"spare-{number}")
+                well.add(made.replica)
+                for _ in ("joins", "votes"):
+                    current = carried_out(current, next_change(current, well, well, [made]))
+        if can_stand_in:
+            assert {member.replica for member in current.voters} <= well, away
+        else:
+            assert current == config, away

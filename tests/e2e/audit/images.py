@@ -22,7 +22,8 @@ PACKAGES = (
     "async_timeout",
     "tzdata",
 )
-PROGRAMS = ("haproxy", "redis-server", "redis-cli", "etcd", "mariadbd", "cat", "chown", "mkdir", "locale", "sleep")
+SERVERS = ("haproxy", "redis-server", "redis-cli", "etcd", "mariadbd")
+PROGRAMS = (*SERVERS, "cat", "chown", "df", "locale", "ls", "mkdir", "rm", "sleep")
 DOCKERFILES = {
     "python": "ENV PYTHONPATH=/packages PIP_NO_INDEX=1",
     "haproxy": """STOPSIGNAL SIGUSR1
@@ -31,7 +32,7 @@ DOCKERFILES = {
         WORKDIR /data
         ENTRYPOINT ["sh", "-c", "exec \\"$@\\" --protected-mode no", "-"]
         CMD ["redis-server"]""",
-    "postgres": """ENV PGDATA=/var/lib/postgresql/data PATH=$PATH:{postgresql}/bin
+    "postgres": """ENV PGDATA=/var/lib/postgresql/data PGHOST=/tmp PATH=$PATH:{postgresql}/bin
         RUN echo postgres:x:999:999::/tmp: >> /etc/passwd && mkdir -p $PGDATA && chown 999 $PGDATA
         USER postgres
         VOLUME $PGDATA

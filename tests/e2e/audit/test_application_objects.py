@@ -8,7 +8,7 @@ import yaml
 from blackstart import Node
 from chaos.audit.data.purposes import purpose_of
 from chaos.audit.data.store_discovery import write_mark
-from loadgen.custom.plugin import load_client
+from loadgen.plugin import load_client
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs
 

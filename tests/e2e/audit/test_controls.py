@@ -41,6 +41,7 @@ WRITES_THROUGH = Traits(cache="writing", listing="")
 def shop(project, monkeypatch):
     """The services of a shop with some traits. ``cache`` is nginx, or the name of a Redis."""
     monkeypatch.setenv("APP_PASSWORD", PASSWORD)
+    monkeypatch.setenv("APP_USER", "tester")
     shutil.copytree(ROOT / "tests/helpers/applications", project.folder / "app")
     (project.folder / "schema.sql").write_text(SCHEMA)
     (project.folder / "nginx.conf").write_text(NGINX)

@@ -33,6 +33,11 @@ networks:
 volumes:
   data: {name: NAME}
 """
+DOCKERFILE = """ARG PYTHON_IMAGE
+FROM $PYTHON_IMAGE
+RUN mkdir -p /data && chown 999:998 /data && python3 -c "import os; os.chmod('/data', 0o750)"
+COPY app.py /
+"""
 APP = """import http.server, os
 for path in "/data/starts", "/uploads/starts", "/note":
     print(os.urandom(4).hex(), file=open(path, "a"), flush=True)
@@ -63,7 +68,7 @@ def original(project, api):
     with socket.create_server(("127.0.0.1", 0)) as free:
         project.port = free.getsockname()[1]
     (folder / "compose.yaml").write_text(COMPOSE.replace("NAME", name).replace("PORT", str(project.port)))
-    (folder / "Dockerfile").write_text("ARG PYTHON_IMAGE\nFROM $PYTHON_IMAGE\nCOPY app.py /\n")
+    (folder / "Dockerfile").write_text(DOCKERFILE)
     (folder / "app.py").write_text(APP)
     (folder / "note").touch()
 
@@ -143,3 +148,39 @@ def test_init_overwrites_nothing_and_its_playbooks_play(original):
     assert blackstart.start("init", folder, "--out=.").wait() == 0, blackstart.said()
     code, verdict = blackstart.call("audit", folder, "--play=crash.web.yaml", "--targets=targets.yaml", "--json")
     assert (code, verdict.get("verdict"), mine.read_text()) == (0, "passed", "mine"), blackstart.said()
+
+
+IS_FIRST_START = """import os
+root = os.stat("/data")
+assert (root.st_uid, root.st_gid, root.st_mode & 0o777) == (999, 998, 0o750), root
+assert os.listdir("/data") == ["starts"] and len(open("/data/starts").readlines()) == 1
+"""
+LOSS = {
+    "title": "A disk is lost",
+    "targets": {"web": {"select": "node=web"}},
+    "method": [{"action": "disk-lost", "targets": "web", "for": "1s"}],
+    "safety": {"unsafe": True},
+    "report": {"before": "1s", "after": "3s"},
+}
+
+
+@pytest.mark.repeat
+@pytest.mark.parametrize("helper", [False, True], ids=["as-root", "without-root"])
+def test_a_disk_is_lost_in_the_copy_and_never_in_the_original(original, monkeypatch, helper):
+    blackstart, home = original.blackstart, original.blackstart.home
+    if helper:
+        monkeypatch.setenv("BLACKSTART_HELPER", "1")
+    (home / "day.yaml").write_text(json.dumps(LOSS))
+
+    def play(project, node, *more):
+        (home / "targets.yaml").write_text(json.dumps({"compose": project, "nodes": {"web": node}}))
+        return blackstart.call("run", "day.yaml", "--targets=targets.yaml", "--json", *more)
+
+    assert play(original.folder.name, {"data": "/data"})[0] == 2
+    assert "destroys data for good" in blackstart.said()
+
+    # The application appends a line at each start, so only a new disk has one line after the fault.
+    node = {"data": "/data", "health": {"command": ["python3", "-c", IS_FIRST_START]}}
+    code, verdict = play("${BLACKSTART_PROJECT}", node, f"--compose={original.folder / 'compose.yaml'}")
+    assert "1 disk with a new identity" in blackstart.said()
+    assert (code, verdict.get("verdict")) == (0, "passed"), blackstart.said()

@@ -10,11 +10,11 @@ import docker.errors
 import pytest
 
 from blackstart.errors import InputError
-from chaos.audit.copy import removal
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.sandbox import private_copy
 from chaos.engine.stop import StopRequest
+from chaos.machines import state_dir
 from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import PROJECT
 from tests.e2e.systems.images import image_of
@@ -78,7 +78,7 @@ def test_a_copy_is_refused_if_compose_lets_docker_create_the_mark(sleeper, monke
 
 def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sleeper, image):
     abandoned = f"bs{secrets.token_hex(3)}"
-    (removal.home() / abandoned).mkdir(parents=True)
+    (state_dir.copies() / abandoned).mkdir(parents=True)
     with engine.connect() as api:
         how = api.create_host_config(binds=[f"{boot_mark(abandoned)}:/dev/.blackstart:ro"], network_mode="none")
         api.start(api.create_container(image, ["sleep", "600"], labels={PROJECT: abandoned}, host_config=how))
@@ -86,4 +86,4 @@ def test_the_next_audit_removes_a_copy_whose_mark_docker_has_made_a_directory(sl
         with private_copy(sleeper, (), print, StopRequest()):
             assert not api.containers(all=True, filters={"label": f"{PROJECT}={abandoned}"})
     assert not Path(boot_mark(abandoned)).exists()
-    assert not list(removal.home().iterdir())
+    assert not list(state_dir.copies().iterdir())

@@ -86,7 +86,7 @@ def record(address, file):
 @pytest.mark.parametrize("safe", [False, True])
 def test_djangos_admin_from_a_recording_loses_writes_if_sqlite_does_not_sync(start, safe):
     pragmas = "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL" if safe else "PRAGMA synchronous=OFF"
-    project = start("django", PRAGMAS=pragmas, APP_PASSWORD=PASSWORD)
+    project = start("django", PRAGMAS=pragmas, APP_USER="admin", APP_PASSWORD=PASSWORD)
     wait_until(lambda: "1F40" in Path(f"/proc/{project.inspect('web')['State']['Pid']}/net/tcp").read_text(), 90)
     create = ["python3", "-m", "django", "createsuperuser", "--noinput", "--username=admin", "--email=a@example.com"]
     project.compose("exec", "-T", "-e", f"DJANGO_SUPERUSER_PASSWORD={PASSWORD}", "web", *create)

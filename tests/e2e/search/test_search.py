@@ -36,7 +36,7 @@ def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
     assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"] * 4
     assert "It met 4 faults in one play" in blackstart.said()
     (report,) = project.folder.glob("runs/*/report.html")
-    assert "What the nodes logged" in report.read_text()
+    assert "What the nodes logged around the faults" in report.read_text()
 
 
 def test_sentinel_loses_writes_through_a_failover(project):
@@ -45,6 +45,37 @@ def test_sentinel_loses_writes_through_a_failover(project):
     violation = found(blackstart)
     assert violation["kind"] == "durability"
     assert len(violation["faults"]) <= 2
+
+
+WEAKENED = {
+    "sentinel": ("start.sh", "down-after-milliseconds main 2000", "down-after-milliseconds main 30000"),
+    "etcd": ("targets.yaml", "client: etcd,", "client: etcd, settings: {reads: serializable},"),
+    "postgresql": ("compose.yaml", "${SYNCHRONOUS_COMMIT:-on}", "off"),
+}
+
+
+@pytest.mark.repeat
+@pytest.mark.parametrize("system", WEAKENED)
+def test_a_known_weakness_is_found_from_any_seed_and_its_playbook_fails_again(project, system):
+    blackstart = set_up(project, system)
+    name, old, new = WEAKENED[system]
+    change(project.folder / name, old, new)
+    code, record = blackstart.call(*SEARCH[:3], "--repeat", "2", "--json", timeout_s=1400)
+    assert code == 1, blackstart.said()
+    violation = record["violation"]
+    assert violation["kind"] == ("linearizability" if system == "etcd" else "durability"), blackstart.said()
+    assert (len(violation["faults"]), violation["failed"] > 0) == (1, True), blackstart.said()
+    assert "--compose=" in (project.folder / violation["run"] / "report.html").read_text()
+
+
+@pytest.mark.repeat
+@pytest.mark.parametrize("system", ["etcd", "postgresql"])
+def test_a_sound_system_passes_on_a_copy_that_ages(project, system):
+    blackstart = set_up(project, system)
+    if system == "etcd":
+        change(project.folder / "compose.yaml", "ETCD_DATA_DIR:", "ETCD_SNAPSHOT_COUNT: 100\n    ETCD_DATA_DIR:")
+    code, record = blackstart.call(*SEARCH[:3], "--json", timeout_s=1400)
+    assert (code, record["inconclusive"], record["undrawn"]) == (0, [], []), blackstart.said()
 
 
 def test_a_search_stops_at_ctrl_c_and_goes_on(project):
@@ -72,3 +103,24 @@ def test_nothing_is_left_of_a_search_that_is_killed_during_a_fault(project):
     with engine.connect() as api:
         assert leftovers(project, api)
         wait_until(lambda: not leftovers(project, api), 90, lambda: leftovers(project, api))
+
+
+@pytest.mark.repeat
+@pytest.mark.parametrize("helper", [False, True], ids=["as-root", "without-root"])
+def test_a_postgresql_that_returns_with_an_older_disk_lacks_only_its_latest_writes(project, monkeypatch, helper):
+    if helper:
+        monkeypatch.setenv("BLACKSTART_HELPER", "1")
+    blackstart = set_up(project, "postgresql")
+    day = {
+        "title": "An older disk",
+        "targets": {"all": {"select": "all"}},
+        "load": {"rate": 40, "users": 10, "keys": 200},
+        "method": [{"action": "disk-lost", "targets": "all", "for": "1s", "with": {"older": "2s"}}],
+        "safety": {"unsafe": True},
+        "report": {"before": "3s", "after": "3s"},
+    }
+    (project.folder / "day.yaml").write_text(json.dumps(day))
+    code, verdict = blackstart.call("run", "day.yaml", *ON_A_COPY, "--json", timeout_s=300)
+    assert (code, [fault["effect"] for fault in verdict["faults"]]) == (1, ["confirmed"]), blackstart.said()
+    (durability,) = [check for check in verdict["checks"] if check["name"] == "durability"]
+    assert 0 < len(durability["findings"]) < verdict["load"]["acknowledged_writes"] / 2

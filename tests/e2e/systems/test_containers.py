@@ -14,8 +14,8 @@ from blackstart.change import ENDED
 from chaos import cli
 from chaos.faults.registry import faults as all_faults
 from chaos.machines.docker import engine
-from chaos.systems.external.locks import occupied
-from chaos.systems.external.resolve import find
+from chaos.systems.locks import occupied
+from chaos.systems.resolve import find
 from tests.e2e.systems.redis_project import DURABLE, start
 from tests.helpers.blackstart import wait_until
 from tests.helpers.platform.machines import PORTABLE, keeps_the_contract

@@ -1,4 +1,4 @@
-"""The game day of docs/your-system.md, with the very files that the page shows."""
+"""The game day of docs/game-days/your-system.md, with the very files that the page shows."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.helpers.platform.clients import keeps_the_contract
 from tests.helpers.programs import needs, repeated
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, needs("etcd"), needs("docker-compose")]
-FILES = dict(re.findall(r"```\w+\n# (\S+\.\w+)\n(.*?)```", (DOCS / "your-system.md").read_text(), re.DOTALL))
+FILES = dict(re.findall(r"```\w+\n# (\S+\.\w+)\n(.*?)```", (DOCS / "game-days/your-system.md").read_text(), re.DOTALL))
 # The names of members that are off are not to be looked up beyond this machine.
 FILES["compose.yaml"] = FILES["compose.yaml"].replace("  restart:", "  dns: 127.0.0.1\n  restart:")
 ONLY_THE_CUT = """

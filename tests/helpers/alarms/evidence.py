@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from canaries.alarm_board import AlarmBoard, alarm_of, event_of
-from canaries.plan import STEPS, Rounds
-from canaries.watchdog import Watchdog
+from canaries.alarms.board import AlarmBoard, alarm_of, event_of
+from canaries.alarms.watchdog import Watchdog
+from canaries.dynamodb.plan import STEPS, Rounds
 from reports.rundir import Event, Probe
 
 ZONES = ("a", "b", "c")

@@ -7,13 +7,13 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from canaries.history.overview import Overview
+from canaries.history.series import Series, select
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.lineage import continued, take_over_series
 from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader
 from canaries.notify.episodes import Episodes
-from canaries.overview import Overview
-from canaries.series import Series, select
 from chaos.commands.watching.canaries import allowed_writers, at_endpoints, fleet_on
 from chaos.commands.watching.edits import Edits
 from chaos.commands.watching.request import wanted_by

@@ -10,16 +10,16 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
-from canaries.alarms import Rule
+from canaries.alarms.evaluation import Rule
 from canaries.config import Endpoint, Probing
 from canaries.dashboard import view
 from canaries.dashboard.state import PageState
+from canaries.history.overview import Overview
+from canaries.history.series import Series
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.watchlist import Watchlist
 from canaries.notify.episodes import Episodes, Notice
-from canaries.overview import Overview
-from canaries.series import Series
 from reports.rundir import Plan, Probe, read_events
 
 ONE = (Endpoint("a", "u"),)

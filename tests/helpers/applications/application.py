@@ -5,6 +5,7 @@ module needs only the standard library, because it also runs in containers.
 """
 
 import json
+import re
 from dataclasses import dataclass
 from random import Random
 from urllib.parse import parse_qsl, urlsplit
@@ -19,6 +20,9 @@ TOKEN_S = 7
 class Traits:
     style: str = "api"
     """``api``, or a form that redirects to the new item or to the list."""
+    shape: str = ""
+    """Of an API: ``graphql``; a ``cart`` that is filled first; a ``job`` that tells the id; an ``upload``; or
+    an ``update`` of a profile, which is not drawn, since canaries refuse it."""
     cache: str = ""
     """It is filled on ``reading`` an item, or already on ``writing``."""
     cache_outlasts_restart: bool = False
@@ -27,6 +31,7 @@ class Traits:
     missing: int = 404
     listing: str = "all"
     login: str = ""
+    has_one_session: bool = False
     background: bool = False
     reuses_ids: bool = False
     flaw: str = ""
@@ -36,12 +41,14 @@ class Traits:
 
 CHOICES = {
     "style": {"api": 2, "form-to-item": 1, "form-to-list": 1},
+    "shape": {"": 2, "graphql": 1, "cart": 1, "job": 1, "upload": 1},
     "cache": {"": 1, "reading": 1, "writing": 1},
     "cache_outlasts_restart": {False: 3, True: 1},
     "errors": {"503": 1, "200": 1, "redirect": 1},
     "missing": {404: 2, 403: 1, 500: 1},
     "listing": {"all": 6, "pages": 6, "search": 6, "latest": 1, "": 1},
     "login": {"": 1, "lasts": 1, "expires": 1},
+    "has_one_session": {False: 3, True: 1},
     "background": {False: 3, True: 1},
     "reuses_ids": {False: 1, True: 1},
     "flaw": {"": 3, "loses": 1, "drops": 1, "doubles": 1},
@@ -54,6 +61,9 @@ def draw(seed):
     drawn = {}
     for name, weights in CHOICES.items():
         (drawn[name],) = Random(f"{seed}/{name}").choices(list(weights), list(weights.values()))
+    if drawn["style"] != "api":
+        drawn["shape"] = ""
+    drawn["background"] |= drawn["shape"] == "job"
     return Traits(**drawn)
 
 
@@ -76,6 +86,8 @@ class Application:
         """The id of each note that it has called saved."""
         self._now = now
         self._jobs = []
+        self._filled_carts = set()
+        self._latest_token = ""
 
     def handle(self, method, url, headers, body):
         """Returns the status, the headers and the text of the response."""
@@ -91,6 +103,16 @@ class Application:
         if not self._is_signed_in(headers):
             return self._page(401, {}, "") if self.traits.style == "api" else _redirect("/login")
         try:
+            if parts.path == "/graphql":
+                return self._graphql(fields["query"], fields["variables"])
+            if parts.path == "/profile":
+                return self._profile(fields.get("note"))
+            if parts.path.startswith("/carts"):
+                return self._cart(parts.path.split("/")[2:], fields)
+            if parts.path.startswith("/jobs/"):
+                return self._job(parts.path.removeprefix("/jobs/job-"))
+            if method == "POST" and self.traits.shape == "upload":
+                return self._save(re.search(r"filename=.*?\r\n\r\n(.*?)\r\n--", body, re.DOTALL)[1])
             if method == "POST":
                 return self._save(fields["note"])
             if parts.path == "/orders":
@@ -114,7 +136,7 @@ class Application:
     def _log_in(self, fields):
         if fields.get("password") != PASSWORD:
             return self._page(200, {}, "<input type=password name=password>")
-        token = f"session-since-{round(1000 * self._now()):016}"
+        token = self._latest_token = f"session-since-{round(1000 * self._now()):016}"
         if self.traits.style == "api":
             return self._page(200, {"access_token": token}, "")
         return 303, {"Location": "/", "Set-Cookie": f"session={token}"}, ""
@@ -123,9 +145,40 @@ class Application:
         if not self.traits.login:
             return True
         _, has_token, since_ms = headers.get("authorization", headers.get("cookie", "")).partition("session-since-")
-        if not has_token:
+        if not has_token or (self.traits.has_one_session and not self._latest_token.endswith(since_ms)):
             return False
         return self.traits.login == "lasts" or self._now() < int(since_ms) / 1000 + TOKEN_S
+
+    def _graphql(self, query, variables):
+        if query.startswith("mutation"):
+            return self._save(variables["note"])
+        return self._item(variables["id"]) if "id" in variables else self._list(variables)
+
+    def _profile(self, note):
+        """It shows the latest row."""
+        if note is not None:
+            self.confirmed[note] = self._insert(note, None)
+            self.cache.pop("profile", None)
+            if self.traits.cache == "writing":
+                self.cache["profile"] = note
+            return self._page(200, {}, "")
+        note = self.cache.get("profile") or ["", *(note for _, note in self.store.all())][-1]
+        if self.traits.cache:
+            self.cache["profile"] = note
+        return self._page(200, {"note": note}, "")
+
+    def _cart(self, path, fields):
+        if not path:
+            return self._page(201, {"cartId": self._own_id()}, "")
+        cart, step = path
+        if step == "items":
+            self._filled_carts.add(cart)
+            return self._page(201, {}, "")
+        return self._save(fields["note"]) if cart in self._filled_carts else self._page(422, {}, "")
+
+    def _job(self, key):
+        is_waiting = any(key == waiting for _, _, waiting in self._jobs)
+        return self._page(200, {"state": "running"} if is_waiting else {"state": "done", "orderId": key}, "")
 
     def _save(self, note):
         if self.traits.background:
@@ -136,6 +189,8 @@ class Application:
         if self.traits.cache == "writing":
             self.cache[key] = note
         self.confirmed[note] = key
+        if self.traits.shape == "job":
+            return self._page(202, {"jobId": f"job-{key}"}, "")
         if self.traits.style == "api":
             return self._page(200, {"id": key}, "")
         if self.traits.style == "form-to-list" and self.traits.listing and not self.traits.background:

@@ -18,30 +18,32 @@ import msgspec
 from blackstart.claims import Claim, Stop, decide
 from blackstart.errors import Deviation
 from canaries.config import Endpoint
-from canaries.services.journey_store import JourneyStore
-from canaries.services.ledger import Ledger
-from canaries.services.orders import JourneyOrders
-from canaries.services.probing import Recorder as ProbeRecorder
-from canaries.services.writer import WritingCanary
-from chaos.audit import gaps, observing, playbooks
-from chaos.audit.auditor import Auditor
+from canaries.journey_store import JourneyStore
+from canaries.orders import JourneyOrders
+from canaries.probing import Recorder as ProbeRecorder
+from canaries.write_log import WriteLog
+from canaries.writer import WritingCanary
 from chaos.audit.controls.baseline import FlawWithoutFault
-from chaos.audit.copies import queue_of
-from chaos.audit.describing import describe
-from chaos.audit.discovery import Discovery
+from chaos.audit.discovery.description import describe
+from chaos.audit.discovery.survey import Discovery
+from chaos.audit.judging.routes import Observation
 from chaos.audit.model import Layout, Service, Store, Traffic
-from chaos.audit.routes import Observation
-from chaos.audit.series import Experiment, selected, series
-from chaos.audit.turns import Turns
+from chaos.audit.planning import gaps, playbooks
+from chaos.audit.planning.series import Experiment, selected, series
+from chaos.audit.playing.auditor import Auditor
+from chaos.audit.playing.copies import queue_of
+from chaos.audit.playing.evidence import _requests_by_route, count_writes
+from chaos.audit.playing.scheduler import Turns
 from chaos.engine.game import SWEEP_S
-from loadgen.custom.recorder import UNREAD_SHARE, Orders, Recorder
 from loadgen.journey import driver, file
 from loadgen.journey.client import terms_of
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.trial import Trial
+from loadgen.journey.updates import Updater
 from loadgen.journey.visitor import writes_in
+from loadgen.recorder import UNREAD_SHARE, Orders, Recorder
 from reports.audit.result import Audit
-from reports.checkers import journey as checker
+from reports.checkers import application_writes as checker
 from reports.checkers.evidence import History
 from reports.checkers.promises.strikes import Strike
 from reports.metrics import load_operations
@@ -139,9 +141,9 @@ class MemoryRunner:
         driver.sweep(path, player.visitor, SWEEP_S)
         history = History.read(path.with_name("history"), start_ns)
         evidence = SimpleNamespace(load=load_operations(history.operations), start_ns=start_ns)
-        seen.requests = observing._requests_by_route(evidence, str)
+        seen.requests = _requests_by_route(evidence, str)
         seen.journey = checker.check(history, strikes)
-        observing.count_writes(seen, history, [SOURCE])
+        count_writes(seen, history, [SOURCE])
         return seen
 
     def _load(self, player, playbook):
@@ -149,13 +151,20 @@ class MemoryRunner:
         orders, world, action = self._orders, self._world, playbook["method"][-1]
         terms, rate = terms_of(SOURCE, self._file), playbook["load"]["rate"]
         read_back = ReadBack(orders.unread_share, orders.seed)
-        with closing(Recorder(orders, "requests")) as requests, closing(driver.ledger_of(orders, "load")) as ledger:
-            reader = player.visitor(ledger, requests)
+        with (
+            closing(Recorder(orders, "requests")) as requests,
+            closing(driver.value_log_of(orders, "load")) as value_log,
+        ):
+            reader = player.visitor(value_log, requests)
+            updater = Updater(player.visitor(value_log, requests), terms, orders.settle_s)
 
             def write_for(seconds):
                 for _ in range(round(seconds * rate)):
                     world.clock.sleep(1 / rate)
-                    player._step(terms, ledger, requests, read_back, world.clock.time(), 0)
+                    if terms.updates:
+                        driver._update(updater, world.clock.time(), 0)
+                    else:
+                        player._step(terms, value_log, requests, read_back, world.clock.time(), 0)
                     while read_back._waiting and read_back._waiting[0][0] <= world.clock.time():
                         read_back.read(reader, heapq.heappop(read_back._waiting)[2])
 
@@ -225,13 +234,15 @@ def under_a_canary(world):
     """It has failed if an alarm about data fires, or a probe fails outside the fault or misses a write."""
     text, log = journey_for(world.traits), []
     orders = JourneyOrders(
-        name="shop", host=HOST, what="", ledger="", ages_s=(24.0,), source=SOURCE, text=text, variables=VARIABLES
+        name="shop", host=HOST, what="", write_log="", ages_s=(24.0,), source=SOURCE, text=text, variables=VARIABLES
     )
     with world.connected(), closing(sqlite3.connect(":memory:", isolation_level=None)) as database:
-        ledger = Ledger(database)
-        store = JourneyStore(orders, ledger, 1.0)
+        write_log = WriteLog(database)
+        store = JourneyStore(orders, write_log, 1.0)
         store.prove()
-        canary = WritingCanary(orders, Endpoint("shop", HOST), store, ledger, ProbeRecorder(log), threading.Event(), 1)
+        canary = WritingCanary(
+            orders, Endpoint("shop", HOST), store, write_log, ProbeRecorder(log), threading.Event(), 1
+        )
 
         def failures_in(rounds):
             known = len(log)

@@ -10,22 +10,22 @@ from urllib.parse import urlencode
 
 import pytest
 
-from chaos.journeys.from_recording import journey_of
-from chaos.journeys.recording import read_recording
 from loadgen.journey import final_reads
 from loadgen.journey.answers import Answer
+from loadgen.journey.generators.from_recording import journey_of
+from loadgen.journey.generators.recording import read_recording
 from loadgen.journey.site import Site
 from tests.helpers.applications.application import JOB_S, PASSWORD, Application, ResponseLost, StoreDown
 
 HOST = "http://localhost:8000"
 SOURCE = "shop.journey.yaml"
-VARIABLES = {"APP_PASSWORD": PASSWORD}
+VARIABLES = {"APP_USER": "tester", "APP_PASSWORD": PASSWORD}
 MARKER = "zebra4711"
 REQUEST_S = 0.002
 UNSYNCED_S = 1.5
 WITHIN = "6s"
 """Longer than the store is ever down."""
-ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "chaos.audit.", "canaries.services.", "reports.rundir.clock")
+ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "chaos.audit.", "canaries.", "reports.rundir.clock")
 
 
 class Clock:
@@ -166,16 +166,45 @@ class _Browser:
         world.store.insert("an earlier order", None)
         if world.traits.login:
             self._send("POST", "/login", {"user": "tester", "password": PASSWORD})
-        self._send("POST", "/orders", {"note": MARKER})
+        if world.traits.shape == "update":
+            self._send("PATCH", "/profile", {"note": MARKER})
+            self._send("GET", "/profile")
+            return json.dumps({"log": {"entries": self._entries}})
+        self._save()
+        key, search = world.application.confirmed[MARKER], {"q": MARKER} if world.traits.listing == "search" else {}
         if world.traits.listing:
-            self._send("GET", f"/orders?q={MARKER}" if world.traits.listing == "search" else "/orders")
-        self._send("GET", f"/orders/{world.application.confirmed[MARKER]}")
+            self._look("/orders?" + urlencode(search), "query($q: String) { orders(q: $q) { id note } }", search)
+        self._look(f"/orders/{key}", "query($id: ID!) { order(id: $id) { note } }", {"id": key})
         return json.dumps({"log": {"entries": self._entries}})
+
+    def _save(self):
+        shape, note = self._world.traits.shape, {"note": MARKER}
+        if shape == "graphql":
+            self._send("POST", "/graphql", {"query": "mutation($note: String) { add(note: $note) }", "variables": note})
+        elif shape == "cart":
+            cart = json.loads(self._send("POST", "/carts"))["cartId"]
+            self._send("POST", f"/carts/{cart}/items", {"sku": 7})
+            self._send("POST", f"/carts/{cart}/checkout", note)
+        elif shape == "job":
+            job = json.loads(self._send("POST", "/orders", note))["jobId"]
+            self._send("GET", f"/jobs/{job}")
+        else:
+            self._send("POST", "/orders", note)
+
+    def _look(self, path, query, variables):
+        # A recording shows nothing of the pages of a list in GraphQL, so that has links like the others.
+        if self._world.traits.shape == "graphql" and (variables or self._world.traits.listing != "pages"):
+            self._send("POST", "/graphql", {"query": query, "variables": variables})
+        else:
+            self._send("GET", path.removesuffix("?"))
 
     def _send(self, method, path, fields=None):
         self._world.clock.sleep(1)
         body = {"text": ""}
-        if fields and self._world.traits.style == "api":
+        if self._world.traits.shape == "upload" and path == "/orders" and fields:
+            part = 'Content-Disposition: form-data; name="file"; filename="order.txt"'
+            body = {"mimeType": "multipart/form-data; boundary=B", "text": f"--B\r\n{part}\r\n\r\n{MARKER}\r\n--B--"}
+        elif fields and self._world.traits.style == "api":
             body = {"mimeType": "application/json", "text": json.dumps(fields)}
         elif fields:
             body = {"mimeType": "application/x-www-form-urlencoded", "text": urlencode(fields)}
@@ -187,6 +216,7 @@ class _Browser:
             self._headers = {"cookie": headers["Set-Cookie"]}
         elif "access_token" in text:
             self._headers = {"authorization": f"Bearer {json.loads(text)['access_token']}"}
+        return text
 
 
 def _pairs(headers):

@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 from blackstart.machine import Machine, MachineNode
 from chaos.playbook.questions import Question
-from chaos.systems.external.file import TargetRole
-from chaos.systems.external.health import TargetHealth
+from chaos.systems.file import TargetRole
+from chaos.systems.health import TargetHealth
 
 
 class OneNode:

@@ -11,14 +11,14 @@ from threading import Event as Signal
 from typing import Any, get_args
 from unittest.mock import patch
 
-from canaries.alarms import BurnRate, Composite, RefusalRule, Rule, SlowRule
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import BurnRate, Composite, RefusalRule, Rule, SlowRule
+from canaries.conditions import ConditionRule
 from canaries.config import Endpoint
-from canaries.overview import Overview
+from canaries.history.overview import Overview
+from canaries.history.series import Series
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.objective import Objective
-from canaries.series import Series
-from canaries.services.conditions import ConditionRule
 from canaries.sources.counts import Counts, UnreadableSource
 from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
@@ -51,7 +51,14 @@ METHODS = ("RatioTimeslices", "Timeslices", "Occurrences")
 def registered() -> set[str]:
     """Kinds of rules and of sources, budgeting methods, and the fields of a playbook that expect alarms."""
     rules = [kind for kind in (Rule, *Rule.__subclasses__()) if kind.__module__.startswith("canaries.")]
-    sources = SecondSource.model_fields.keys() - {"name", "query", "authorization_file"}
+    sources = SecondSource.model_fields.keys() - {
+        "name",
+        "query",
+        "authorization_file",
+        "tenant",
+        "tls",
+        "use_proxy",
+    }
     expected = AlarmPromise.model_fields.keys() - {"name"}
     expected |= {name for name, field in Expect.model_fields.items() if field.annotation == list[AlarmName]}
     return {

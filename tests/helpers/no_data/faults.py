@@ -42,7 +42,7 @@ SIMULATED_KINDS = (
     "pause", "slow-disk",
 )  # fmt: skip
 OF_MACHINES = ("disk-full", "partition", "power-off", "restart")
-REAL = ("cluster", "engines", "containers", "hosts", "kubernetes", "pods-with-agents")
+REAL = ("cluster", "engines", "containers", "copies", "hosts", "kubernetes", "pods-with-agents")
 PAIRS = frozenset({("a", "b")})
 DAMAGE = SimpleNamespace(node="a", file="f", offset=0, length=1, old="")
 DEAD = {"alive": False, "descriptors": [], "try_disk": "ended", "is_frozen": True}
@@ -175,10 +175,14 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
     **real(("cluster", "engines", "kubernetes"), ["api-fault", "drain"], dead=False),
     **real(("pods", "pods-with-agents"), ["pod-delete", "pod-evict", "node-cordon"], dead=False),
     **real(("pods",), ["restart"]),
-    **real(("containers", "hosts", "pods", "pods-with-agents"), ["command"]),
+    **real(("cluster", "copies"), ["disk-lost"], dead=False),
+    **real(("containers", "copies", "hosts", "pods", "pods-with-agents"), ["command"]),
     **{
         f"simulator/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
-        for kind in (*SIMULATED_KINDS, *OF_MACHINES)
+        for kind in (*SIMULATED_KINDS, *OF_MACHINES, "message-damage")
     },
-    **{f"simulator/{kind}": {"empty": partial(without_targets, kind)} for kind in ("api-fault", "bit-rot", "drain")},
+    **{
+        f"simulator/{kind}": {"empty": partial(without_targets, kind)}
+        for kind in ("api-fault", "bit-rot", "disk-lost", "drain")
+    },
 }

@@ -12,8 +12,10 @@ from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
 from chaos.playbook.probes import Query, SteadyStateProbe
 from cluster.gameday.reports import throttling
+from reports.drill import expectations as drill
 from reports.expectations import Measurements, grade
 from reports.rundir import CheckResult, Plan, Recovery
+from reports.rundir.verdict import Incident
 from tests.helpers.in_process.monitoring import Monitored, second
 
 TOLERANCES = {
@@ -111,6 +113,11 @@ def throttled(_: Path) -> str:
     return throttling.grade(expect, [], [], 0, "completed")[0].result
 
 
+def response(incident: Incident | None, _: Path) -> str:
+    (result,) = {found.result for found in drill.grade({"acknowledged": 60.0, "cause": 60.0}, incident, None)}
+    return result
+
+
 CASES = {
     **{
         f"{kind} {query}": {load: partial(case, query, load) for load in LOADS}
@@ -131,4 +138,8 @@ CASES = {
         "limit": partial(loss, [CheckResult(name="durability", result="unknown")]),
     },
     "expect throttled": {"empty": throttled},
+    "expect response": {
+        "empty": partial(response, None),
+        "truncated": partial(response, Incident(zero_wall=0.0, harm_s=2.0)),
+    },
 }

@@ -4,7 +4,7 @@ import secrets
 from contextlib import closing
 
 from blackstart import Invocation, Node, Replaced, WorkloadSettings
-from loadgen.custom.plugin import ClientThread, has, load_client
+from loadgen.plugin import ClientThread, has, load_client
 from loadgen.workloads.register import READ_LIST, Register
 from tests.helpers.blackstart import wait_until
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from blackstart.excuses import Excuse
+from reports.wording import BUSY_HOST
 
 RESULTS = ("verdict.json", "audit.json", "search.json")
-BUSY_SENTENCE = "may have suffered from the host"
 NEED_PROCESSORS = ("load:", "steady-state")
 """Claims that a busy host leaves untested without their saying so: the load falls behind, or its requests time out."""
 OWN_FAILURES = ("platform", "timeline")
@@ -58,7 +58,7 @@ def is_spoiled_by_the_host(result):
     gaps = gaps_of(result)
     if result.get("verdict") != "invalid" or any(gap["id"] in OWN_FAILURES for gap in gaps):
         return False
-    was_busy = BUSY_SENTENCE in str(result.get("why"))
+    was_busy = BUSY_HOST in str(result.get("why"))
     return any(blames_the_host(gap) or (was_busy and gap["id"].startswith(NEED_PROCESSORS)) for gap in gaps)
 
 

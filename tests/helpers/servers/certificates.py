@@ -15,6 +15,13 @@ from cryptography.x509.oid import NameOID
 HOUR = datetime.timedelta(hours=1)
 
 
+def _subject(address: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ipaddress.ip_address(address))
+    except ValueError:
+        return x509.DNSName(address)
+
+
 def certificate(directory: Path, address: str = "127.0.0.1") -> tuple[Path, ssl.SSLContext]:
     """The file that clients must trust, and what a server at ``address`` shows them."""
     key = ec.generate_private_key(ec.SECP256R1())
@@ -28,7 +35,7 @@ def certificate(directory: Path, address: str = "127.0.0.1") -> tuple[Path, ssl.
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - HOUR)
         .not_valid_after(now + HOUR)
-        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(address))]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([_subject(address)]), critical=False)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .sign(key, hashes.SHA256())
     )

@@ -7,7 +7,8 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from canaries.dashboard.server import server
+from canaries.dashboard.access import Access
+from canaries.dashboard.server import Site, server_of
 from canaries.dashboard.source import ShownRun
 from tests.helpers import moments
 from tests.helpers.report_runs import FAULT, HEAL, Shape, make_run
@@ -17,13 +18,13 @@ TOKEN = "a-token-of-the-test"
 
 
 @contextmanager
-def served(source: ShownRun, abort_token: str | None = None) -> Iterator[str]:
+def served(source: ShownRun, abort_token: str | None = None, **access) -> Iterator[str]:
     """The base URL, without a token."""
     listener = socket.socket()
     listener.bind(("127.0.0.1", 0))
     listener.listen()
     ready = threading.Event()
-    running = server(source, TOKEN, ready.set, abort_token)
+    running = server_of([Site("", source, Access(TOKEN, abort_token, **access))], ready.set)
     thread = threading.Thread(target=running.run, kwargs={"sockets": [listener]}, daemon=True)
     thread.start()
     assert ready.wait(30)

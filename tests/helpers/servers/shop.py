@@ -24,6 +24,10 @@ read: {get: "/api/orders/{id}"}
 list: {get: /api/orders, items: results}
 delete: {delete: "/api/orders/{id}"}
 """
+UPDATE = (
+    API.partition("write:")[0] + 'write: {patch: /api/profile, json: {note: "{value}"}}\nread: {get: /api/profile}\n'
+)
+"""The profile shows the latest order."""
 FORMS = """
 login:
   - {get: /start, capture: {csrf: {html: "input[name=csrf]"}}}
@@ -45,6 +49,7 @@ class Shop(ThreadingHTTPServer):
         self.sessions = set()
         self.requests = []
         self.logins = 0
+        self.has_one_session = False
         self.status = 0
         """Of every answer, if it is set."""
         self.save = self.store
@@ -67,6 +72,8 @@ class Shop(ThreadingHTTPServer):
             return None
         self.logins += 1
         session = secrets.token_hex(12)
+        if self.has_one_session:
+            self.sessions.clear()
         self.sessions.add(session)
         return session
 
@@ -93,7 +100,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body.encode())
 
-    do_GET = do_POST = do_DELETE = handle_any
+    do_GET = do_POST = do_PATCH = do_DELETE = handle_any
 
     def api(self, path):
         shop = self.server
@@ -109,6 +116,10 @@ class Handler(BaseHTTPRequestHandler):
             return 200, rows
         if path == "/latest":
             return 200, rows[-PAGE:]
+        if path == "/profile":
+            if self.command == "PATCH" and not shop.save(json.loads(self.body)["note"]):
+                return 503, {}
+            return 200, {"note": rows[-1]["note"] if rows else ""}
         if self.command == "POST":
             return 201, {"id": shop.save(json.loads(self.body)["note"])}
         if path == "/orders":

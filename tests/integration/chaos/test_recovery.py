@@ -98,7 +98,12 @@ def lose_disks(region: Cluster, *, but: str) -> None:
     """The nodes end, and their disks but one hold nothing that can be mounted."""
     names = [node.name for node in region.nodes.values() if node.role in LOST]
     region.kill(names)
-    disks = [disk for name in names if name != but and (disk := region.nodes[name].disk) is not None]
+    ruin(region, [name for name in names if name != but])
+
+
+def ruin(region: Cluster, names: list[str]) -> None:
+    region.kill(names)
+    disks = [disk for name in names if (disk := region.nodes[name].disk) is not None]
     region.host.call("wait_unmounted", devices=[disk.device for disk in disks])
     for disk in disks:
         with Path(disk.device).open("r+b") as device:
@@ -183,3 +188,24 @@ def test_status_reports_a_full_archive_and_recover_refuses_to_lose_what_it_lacks
 
     assert shell.call("fault", "heal", "--cluster", region.id, "--json")[0] == 0, shell.said()
     wait_until(lambda: status()[0] == 0, 60, every_s=0.5)
+
+
+@pytest.mark.repeat
+def test_every_disk_of_a_group_is_replaced_in_turn(shell: Blackstart, region: Cluster) -> None:
+    def disk_of(node: str) -> str:
+        with Control(region.peers, region.key, region.id) as control:
+            return str(control.call(node, "status")["disk"])
+
+    def replace(node: str) -> int:
+        return shell.call("cluster", "replace-disk", node, region.id, "--json")[0]
+
+    fill(region)
+    before = {node: disk_of(node) for node in ("storage-a1", "storage-b1", "storage-c1", "autoadmin-a")}
+    ruin(region, ["storage-a1"])
+    assert replace("storage-b1") == 2
+    assert "would lose their write quorum" in " ".join(shell.said().split())
+    assert disk_of("storage-b1") == before["storage-b1"]
+    for node, old in before.items():
+        wait_until(lambda: replace(node) == 0, 60, shell.said)  # noqa: B023 (refused until the last loss is repaired)
+        assert disk_of(node) != old
+    assert items(region) == ITEMS

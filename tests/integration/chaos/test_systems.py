@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from chaos.systems.external.environment import TargetFileEnvironment
+from chaos.systems.environment import TargetFileEnvironment
 from cluster.gameday.environment import ClusterEnvironment
 from tests.helpers.places import DOCS
 from tests.helpers.platform.systems import keeps_the_contract, play
@@ -32,7 +32,7 @@ def example(tmp_path, monkeypatch):
     monkeypatch.setenv("STORE", str(tmp_path / "store"))
     for module, name in (
         ("chaos.machines.registry", "acme.machine:Processes"),
-        ("chaos.systems.external.resolve", "acme.system:StoreSystem"),
+        ("chaos.systems.resolve", "acme.system:StoreSystem"),
         ("chaos.planning.prepare", "acme.checker:Prompt"),
         ("reports.checkers.registry", "acme.checker:Prompt"),
     ):
@@ -59,7 +59,9 @@ def test_a_plug_in_keeps_the_contract_and_adds_its_checker_and_its_section(tmp_p
     monkeypatch.setattr("acme.system.StoreSystem.report", lambda self: {"Files": ["<b>one</b>"]})
     game, verdict = keeps_the_contract(example, tmp_path, "two")
     assert {"acme.prompt", "recovered", "durability"} <= {it.name for it in verdict.checks if it.result == "ok"}
-    assert "<h2>Files</h2><ul><li>&lt;b&gt;one" in game.run.report.read_text()
+    page = game.run.report.read_text()
+    assert "<h2>Files</h2>" in page
+    assert "<li>&lt;b&gt;one" in page
     assert running(game) == []
 
 
@@ -73,7 +75,7 @@ def test_a_plug_in_whose_set_up_fails_is_torn_down(tmp_path, example, monkeypatc
 @pytest.mark.parametrize(("result", "why"), [("it is read-only", "it is read-only"), (False, "returned False")])
 def test_no_fault_is_injected_into_a_plug_in_that_is_not_healthy(tmp_path, example, monkeypatch, result, why):
     monkeypatch.setattr("acme.system.StoreSystem.health", lambda self, node: result)
-    monkeypatch.setattr("chaos.systems.external.system.HEALTHY_S", 0.0)
+    monkeypatch.setattr("chaos.systems.system.HEALTHY_S", 0.0)
     game, verdict = play(example, tmp_path, "two")
     assert (verdict.verdict, game.method, running(game)) == ("invalid", None, [])
     assert why in game.stop.reason
@@ -88,7 +90,7 @@ def test_a_set_up_that_hangs_can_be_interrupted(tmp_path, example, monkeypatch):
         over.wait()
 
     monkeypatch.setattr("acme.system.StoreSystem.set_up", hang)
-    monkeypatch.setattr("chaos.systems.external.plug_in.GRACE_S", 0.0)
+    monkeypatch.setattr("chaos.systems.plug_in.GRACE_S", 0.0)
     game, verdict = play(example, tmp_path, "two", lambda game, _: games.append(game))
     over.set()
     assert (verdict.verdict, running(game)) == ("interrupted", [])

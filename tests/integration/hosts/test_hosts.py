@@ -30,7 +30,7 @@ from chaos.machines.linux import Route
 from chaos.machines.registry import connect, release
 from chaos.machines.ssh.machine import CUT_RULES, SshMachine
 from chaos.machines.ssh.session import SshHost
-from chaos.systems.external.resolve import find
+from chaos.systems.resolve import find
 from tests.helpers.platform import clients, machines
 from tests.helpers.programs import repeated, slow_except
 from tests.helpers.servers.shop import API, PASSWORD, Shop

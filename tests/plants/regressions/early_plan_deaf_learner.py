@@ -6,18 +6,10 @@ learner whose snapshot has a configuration from before it joined stops answering
 
 from __future__ import annotations
 
-import asyncio
-from typing import Literal
-
 from cluster.core.paxos.configuration import Configuration
 from cluster.node.process import Node
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.neighbours import Neighbours
-
-
-class _NeverWaits(asyncio.Event):
-    async def wait(self) -> Literal[True]:
-        return True
 
 
 class Credulous(Neighbours):
@@ -32,5 +24,5 @@ class Credulous(Neighbours):
 def install(node: Node) -> None:
     host = getattr(node.role, "host", None)
     if isinstance(host, ReplicaHost):
-        host.recovered = _NeverWaits()
+        node.rpc.release()
         host.neighbours = Credulous(host.name)

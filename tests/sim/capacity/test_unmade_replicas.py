@@ -6,7 +6,7 @@ from typing import Any
 
 from cluster.api import OPERATIONS
 from cluster.node.rpc import Responder
-from loadgen.schema import table_body
+from loadgen.dynamodb.schema import table_body
 from tests.helpers.database import MIXED, SimDatabase
 
 

@@ -16,7 +16,7 @@ from cluster.core.api_faults import ActiveApiFault
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.node.router.bad_answers import AcceptedRequest, BadAnswers
-from loadgen import retries
+from loadgen.dynamodb import retries
 from reports.rundir import Verdict
 
 DAY = """

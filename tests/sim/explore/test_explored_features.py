@@ -25,7 +25,7 @@ from cluster.gameday.explore.survey import survey
 from cluster.gameday.explore.tables import DELETED, MADE, TableRequest, broken, others
 from cluster.node.archive.archiver import Archiver
 from cluster.node.control.activation import Activation
-from loadgen.transactions import Bank
+from loadgen.dynamodb.transactions import Bank
 from reports.rundir import IndexRows, Scrub
 from reports.rundir.history import CANCELLED, CONDITION_FAILED, Operation
 from tests.helpers.plants import seeds_for

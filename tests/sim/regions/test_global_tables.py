@@ -21,7 +21,7 @@ from cluster.node.storage.regions import sweep
 from cluster.sim import deploy
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
 from cluster.sim.simulation import Simulation
-from loadgen.streams.consumer import TARGET
+from loadgen.dynamodb.streams.consumer import TARGET
 from tests.helpers.accounts import index as index_on
 from tests.helpers.auto_scaling import reads, writes
 from tests.helpers.embedded import KEYED

@@ -14,7 +14,7 @@ from cluster.sim.releases.describe import as_text, describe, fingerprint, path_o
 from cluster.sim.releases.pins import RELEASES, pin_of
 from tests.helpers.places import DOCS
 
-RELEASED = {1: "564afdc8", 2: "6586e4eb", 3: "4ef4232a", 4: "0f725840", 5: "a7be1c50", 6: "cbd5f122"}
+RELEASED = {1: "564afdc8", 2: "6586e4eb", 3: "4ef4232a", 4: "0f725840", 5: "a7be1c50", 6: "cbd5f122", 7: "04a0105a"}
 
 
 @pytest.mark.long
@@ -34,7 +34,9 @@ def test_one_more_record_or_field_would_be_noticed(monkeypatch: pytest.MonkeyPat
 
 
 def test_the_table_has_every_format_with_its_release_and_its_pin() -> None:
-    rows = re.findall(r"^\| (\d+) \| (.+?) \| .+ \| `(\w+)` \|$", (DOCS / "releases.md").read_text(), re.MULTILINE)
+    rows = re.findall(
+        r"^\| (\d+) \| (.+?) \| .+ \| `(\w+)` \|$", (DOCS / "database/reference/releases.md").read_text(), re.MULTILINE
+    )
     commits = {format: commit for commit, format in RELEASES.items()}
     assert rows == [(str(n), commits.get(n, "this one"), fingerprint(n)) for n in range(OLDEST, NEWEST + 1)]
 

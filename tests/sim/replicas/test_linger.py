@@ -9,8 +9,8 @@ import pytest
 
 from cluster.gameday.explore.database import ITEM_BYTES, TABLE
 from cluster.node.replicas.linger import LINGER_S_MAX, linger_s
-from loadgen.plan import PlannedOperation, key_name
-from loadgen.translate import API, body_of
+from loadgen.dynamodb.plan import PlannedOperation, key_name
+from loadgen.dynamodb.translate import API, body_of
 from tests.helpers.database import SimDatabase
 
 CROWDED_S = 0.001

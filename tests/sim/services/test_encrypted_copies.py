@@ -6,7 +6,7 @@ import gzip
 
 import pytest
 
-from loadgen.streams.consumer import TARGET
+from loadgen.dynamodb.streams.consumer import TARGET
 from tests.helpers.accounts import index
 from tests.helpers.backups import EAGER, ArchivedScene
 from tests.helpers.services.access import Guarded

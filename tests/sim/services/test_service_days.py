@@ -23,7 +23,7 @@ def play(out: Path, playbook: str, plant: str | None = None) -> Verdict:
     return SimulatedDay(prepare(playbook), options, StopRequest(), lambda event: None).play()
 
 
-@pytest.mark.parametrize("playbook", ["metadata-storm", *(plant.playbook for plant in PLANTS)])
+@pytest.mark.parametrize("playbook", ["metadata-storm", "identity-and-keys-dark"])
 def test_the_playbook_passes(tmp_path: Path, playbook: str) -> None:
     verdict = play(tmp_path, playbook)
     assert verdict.verdict == "passed", verdict.why
@@ -34,4 +34,5 @@ def test_the_playbook_passes(tmp_path: Path, playbook: str) -> None:
 def test_the_plant_is_caught(tmp_path: Path, plant: Plant) -> None:
     verdict = play(tmp_path, plant.playbook, plant.name)
     assert verdict.verdict == "failed"
-    assert [check.name for check in verdict.checks if check.result == "failed" and check.findings] == [NAME]
+    failed = {check.name for check in verdict.checks if check.result == "failed" and check.findings}
+    assert failed == ({NAME, "caches"} if plant.name == "cache-only-router" else {NAME})

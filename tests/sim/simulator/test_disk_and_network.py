@@ -212,6 +212,12 @@ def test_loss_duplication_and_reordering_happen_as_often_as_asked() -> None:
     assert sum(a > b for a, b in pairwise(shuffled)) > 100
 
 
+def test_a_damaged_message_fails_its_checksum_and_the_others_arrive() -> None:
+    received = traffic(LinkProfile(byte_damage=0.03))  # of three or four bytes
+    assert 0.85 < len(received) / 2000 < 0.95
+    assert received == sorted(set(received) & set(range(2000)))
+
+
 def test_a_slow_link_delays_one_direction_only() -> None:
     async def main(world: SimWorld) -> None:
         def answer(sender: str, payload: bytes) -> None:

@@ -9,7 +9,7 @@ from cluster.core import archive
 from cluster.core.formats import LOG_ON_DISK
 from cluster.node.archive.spool import Piece
 from cluster.store.memory import DISK_BYTES
-from loadgen.streams.consumer import CallRefused
+from loadgen.dynamodb.streams.consumer import CallRefused
 from tests.sim.streams.test_streams import QUICK, SHORT_LOGS, Streamed
 from tests.sim.test_archiving import agree
 

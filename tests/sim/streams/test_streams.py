@@ -14,8 +14,8 @@ from cluster.gameday.simulated.stream_reading import calls_by
 from cluster.node.config import Limits
 from cluster.sim.client import ErrorAnswer, SimClient
 from cluster.sim.deploy import ARCHIVE, peers
-from loadgen.streams.consumer import TARGET, CallRefused, Consumer
-from loadgen.streams.recording import Recording
+from loadgen.dynamodb.streams.consumer import TARGET, CallRefused, Consumer
+from loadgen.dynamodb.streams.recording import Recording
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from tests.helpers.database import Install, SimDatabase

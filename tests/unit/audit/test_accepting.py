@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from chaos.audit.series import Experiment
+from chaos.audit.planning.series import Experiment
 from chaos.commands.compose.audit import LABEL
 from tests.helpers.in_process.audits import CRASH, HANG, PAUSE, audit_of_series, seen
 

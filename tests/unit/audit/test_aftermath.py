@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.audit import aftermath
-from chaos.audit.routes import Observation
+from chaos.audit.judging.routes import Observation
+from chaos.audit.playing import aftermath
 from tests.helpers.in_process.audits import CRASH, ERROR, LAYOUT, audited, seen
 
 LINK = ("client", "redis")

@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from chaos.audit.controls import coverage, scope
-from chaos.audit.exploring import target_file_for
-from chaos.audit.gaps import of_volume
+from chaos.audit.judging.routes import Observation
 from chaos.audit.model import Layout, Service, Store, Traffic, Volume
-from chaos.audit.routes import Observation
-from chaos.audit.series import RECREATE
+from chaos.audit.planning.exploring import target_file_for
+from chaos.audit.planning.gaps import of_volume
+from chaos.audit.planning.series import RECREATE
 from reports.audit.result import Control
 from tests.helpers.applications.application import Application, Traits
 from tests.helpers.applications.judging import MemoryRunner, audit, in_place

@@ -11,16 +11,16 @@ import yaml
 
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
-from chaos.audit import playbooks, scaffold
-from chaos.audit.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.data.integrity import Unchecked, check
 from chaos.audit.data.stores import identify
+from chaos.audit.judging.routes import Observation
 from chaos.audit.model import Service, Store, Volume
-from chaos.audit.routes import Observation
-from chaos.audit.runner import Runner
-from chaos.audit.series import RECREATE, Experiment, selected, series
+from chaos.audit.planning import playbooks, scaffold
+from chaos.audit.planning.series import RECREATE, Experiment, selected, series
+from chaos.audit.playing.auditor import CUTS_UNDER_JOURNEYS
+from chaos.audit.playing.runner import Runner
 from chaos.machines.agent.targetops.volumes import written_files
-from chaos.systems.external import file
+from chaos.systems import file
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from reports.rundir import CheckResult
@@ -159,9 +159,9 @@ def test_only_a_database_that_was_intact_before_the_fault_is_damaged_by_it(monke
     sandbox = SimpleNamespace(sleep=id, api=None, project=project, containers=lambda: {"client": [{"Id": "c"}]})
     runner = Runner(sandbox, tmp_path, 10)
     runner.layout = WITH_FILES
-    monkeypatch.setattr("chaos.audit.runner.damage_in", lambda api, container, path: damage[path])
+    monkeypatch.setattr("chaos.audit.playing.runner.damage_in", lambda api, container, path: damage[path])
     for name in ("why_locked", "LogFiles", "Workers"):
-        monkeypatch.setattr(f"chaos.audit.runner.{name}", lambda *_: None)
+        monkeypatch.setattr(f"chaos.audit.playing.runner.{name}", lambda *_: None)
     monkeypatch.setattr(runner, "_databases_struck_by", lambda _: list(damage))
     monkeypatch.setattr(runner, "_play_game_day", cut_the_power)
     observed = runner.play(POWER_OFF, 10)

@@ -7,11 +7,11 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from blackstart import Node
-from chaos.audit import sockets
+from chaos.audit.discovery import sockets
 from chaos.audit.load.browsing import PAGES_MAX, Browser
 from chaos.audit.load.choosing import Candidate, chosen, route_rate, write_rate
 from chaos.audit.load.reach import Use, links_used
-from loadgen.custom.recorder import Orders
+from loadgen.recorder import Orders
 
 SITE = "http://localhost:8080"
 LINKS = (

@@ -7,17 +7,18 @@ import pytest
 
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
-from chaos.audit import gaps, scaffold
-from chaos.audit.analysis import Analysis, can_hang
 from chaos.audit.data.stores import kind_by_image, logins, safe_command
-from chaos.audit.explaining import usual_shapes
+from chaos.audit.discovery.startup import usual_recovery_s
+from chaos.audit.judging.analysis import Analysis, can_hang
+from chaos.audit.judging.explanations import usual_shapes
+from chaos.audit.judging.routes import Request
 from chaos.audit.model import Traffic
-from chaos.audit.routes import Request
-from chaos.audit.series import Experiment
-from chaos.audit.startup import usual_recovery_s
-from chaos.systems.external import file
+from chaos.audit.planning import gaps, scaffold
+from chaos.audit.planning.series import Experiment
+from chaos.systems import file
 from loadgen.clients.base import Login
-from reports.audit.render import notes, publish
+from reports.audit.notes import notes
+from reports.audit.render import publish
 from reports.audit.result import Writes
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult

@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 
 from blackstart.workload import Completion
-from chaos.audit.auditor import CUTS_MAX
 from chaos.audit.model import Service, Store
-from chaos.audit.observing import count_writes
-from chaos.audit.playbooks import playbook
-from chaos.audit.series import Experiment, series
-from chaos.audit.turns import Turns
+from chaos.audit.planning.playbooks import playbook
+from chaos.audit.planning.series import Experiment, series
+from chaos.audit.playing.auditor import CUTS_MAX
+from chaos.audit.playing.evidence import count_writes
+from chaos.audit.playing.scheduler import Turns
 from loadgen.clients.base import Persistence
-from loadgen.journey.visitor import Ledger
+from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
-from reports.audit.render import notes
+from reports.audit.notes import notes
 from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
@@ -130,13 +130,13 @@ def test_lost_responses_prove_nothing_of_a_journey_without_a_list():
 
 
 def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp_path):
-    ledger, start_ns = Ledger(tmp_path / "journeys.log"), boot_ns()
+    value_log, start_ns = ValueLog(tmp_path / "journeys.log"), boot_ns()
     for outcome, copies in (("ok", 1), ("ok", 1), ("unknown", 1), ("unknown", 0), ("ok", 1)):
-        value = ledger.new_value()
-        number = ledger.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
-        ledger.end_write(number, Completion(outcome, {}))
-        ledger.looked("list", value, boot_ns(), Completion("ok", copies))
-    ledger.close()
+        value = value_log.new_value()
+        number = value_log.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
+        value_log.end_write(number, Completion(outcome, {}))
+        value_log.looked("list", value, boot_ns(), Completion("ok", copies))
+    value_log.close()
     history = History.read(tmp_path, start_ns)
     _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
     play = replace(seen(), injected_s=second_s, healing_s=last_s)

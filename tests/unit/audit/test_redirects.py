@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.audit.judging.routes import Observation
 from chaos.audit.load import requesting
-from chaos.audit.routes import Observation
-from chaos.audit.series import RECREATE
-from loadgen.custom import urls
+from chaos.audit.planning.series import RECREATE
+from loadgen import urls
 from tests.helpers.in_process.audits import LAYOUT, audited
 
 INSTALL = "HTTP 302 to /install"

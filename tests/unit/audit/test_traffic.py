@@ -15,9 +15,9 @@ from blackstart import Node
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.load.traffic import traffic_of
-from loadgen.custom import ports
-from loadgen.custom.recorder import ORDERS_VARIABLE, Orders
-from loadgen.custom.urls import get, routes_of
+from loadgen import ports
+from loadgen.recorder import ORDERS_VARIABLE, Orders
+from loadgen.urls import get, routes_of
 from tests.helpers.places import ROOT
 
 PROJECT = Project("shop", Path(), {"services": {"web": {"ports": ["8080:80"]}}})
@@ -95,7 +95,7 @@ def test_a_locustfile_cannot_leave_the_copy(servers, tmp_path):
     (tmp_path / "orders.json").write_bytes(msgspec.json.encode(orders))
     program = f"""
 import locust, contextlib, urllib.request, requests, geventhttpclient.useragent
-import loadgen.custom.locust_recorder
+import loadgen.locust_recorder
 for get in requests.get, urllib.request.urlopen, geventhttpclient.useragent.UserAgent(max_retries=0).urlopen:
     get("http://{original.host}/")
     with contextlib.suppress(OSError):

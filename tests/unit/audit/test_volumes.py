@@ -10,8 +10,8 @@ from chaos.audit.data import volumes
 from chaos.audit.data.files import File
 from chaos.audit.data.volumes import VolumeSurvey
 from chaos.audit.model import Layout, Service, Store, Traffic
-from chaos.audit.playbooks import target_file
-from chaos.audit.series import Experiment
+from chaos.audit.planning.playbooks import target_file
+from chaos.audit.planning.series import Experiment
 
 
 @pytest.fixture

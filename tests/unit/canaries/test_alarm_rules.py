@@ -12,15 +12,15 @@ import yaml
 
 from benchmarks.alarm_rules import through_the_rules
 from blackstart._shared.documents.problems import DocumentError
-from canaries.alarm_board import AlarmBoard, own_alarm_of
-from canaries.alarms import Alarm, AlarmChange, Rule, alarms_for, rules_for
-from canaries.availability import Sample, Window
+from canaries.alarms.availability import Sample, Window
+from canaries.alarms.board import AlarmBoard, own_alarm_of
+from canaries.alarms.evaluation import Alarm, AlarmChange, Rule, alarms_for, rules_for
+from canaries.alarms.stretch import Stretch
 from canaries.notify import bodies
 from canaries.notify.episodes import Episodes
 from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, KIND, load, parse
 from canaries.rules.trial import tried
-from canaries.stretch import Stretch
 from chaos.playbook import json_schema
 from reports.checkers import alarms as checker
 from reports.rundir import Probe
@@ -191,7 +191,7 @@ def test_no_data_counted_as_success_is_caught(monkeypatch: pytest.MonkeyPatch) -
     # Of what was seen 2 % are lost, and of all windows 1 %.
     shares = [0.98, None] * 200
     assert after(lambda: alarms_for(rules(BURN)), shares) == ["fired"]
-    monkeypatch.setattr("canaries.alarms.Stretch", Hopeful)
+    monkeypatch.setattr("canaries.alarms.evaluation.Stretch", Hopeful)
     assert after(lambda: alarms_for(rules(BURN)), shares) == []
 
 
@@ -297,10 +297,9 @@ def test_the_example_is_right() -> None:
 
 
 def test_the_example_of_the_manual_fails_as_shown() -> None:
-    page = (DOCS / "alarms.md").read_text()
-    (example,) = re.findall(r"```yaml\n(version: 1\nrules:.*?)```", page, re.DOTALL)
-    (tests,) = re.findall(r"```yaml\n(tests:.*?)```", page, re.DOTALL)
-    (outcome,) = tried(*parse(example + tests, "alarms.md", {}))
+    page = (DOCS / "monitoring/alarm-rules.md").read_text()
+    (example,) = re.findall(r"```yaml\n# rules.yaml\n(.*?)```", page, re.DOTALL)
+    (outcome,) = tried(*parse(example, "alarms.md", {}))
     assert [difference.got for difference in outcome.differences] == ["off*4 on*6 off*4"], "as the page shows it"
 
 
@@ -336,6 +335,13 @@ def test_labels_and_annotations_reach_receivers_and_practice_is_told_from_an_out
     assert bodies.as_slack([down])["text"].endswith("\ndoc: u")
     assert (anything.availability, anything.threshold) == (None, None)
     assert "annotations" not in bodies.as_json(anything, 1e9)
+
+
+@pytest.mark.parametrize(("topic", "expected"), [("availability", 0.25), ("latency", None)])
+def test_a_cause_does_not_displace_the_availability(topic, expected):
+    event = {"event": "alarm", "name": "a", "state": "fired", "boot": 1.0, "wall": 1e9, "shares": [0.25]}
+    notice = Episodes("x", look_back_s=1.0).hear(event | {"topic": topic, "threshold": 0.9, "why": "HTTP 500"})
+    assert notice.availability == expected
 
 
 def test_the_checker_of_our_own_alarms_says_nothing_of_others() -> None:

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from blackstart._shared.documents.problems import DocumentError
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.history.series import Series
 from canaries.rules.applied import applied
 from canaries.rules.budget import SERIES, budgets, store_objectives
 from canaries.rules.file import EXAMPLE, parse
 from canaries.rules.objective import Objective
-from canaries.series import Series
 from chaos import cli
 
 RULE = "rules: [{alert: x, availability: {threshold: 90%}}]"

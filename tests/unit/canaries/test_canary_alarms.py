@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from canaries.alarm_board import AlarmBoard
-from canaries.alarms import REGIONAL, Alarm, AlarmChange, Rule, rules_for
-from canaries.availability import Sample, Window, Windows
+from canaries.alarms.availability import Sample, Window, Windows
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.evaluation import REGIONAL, Alarm, AlarmChange, Rule, rules_for
 from reports import canaries as grading
 from reports.rundir import Event, FaultRecord, Probe
 

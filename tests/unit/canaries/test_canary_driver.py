@@ -68,7 +68,7 @@ def test_every_probe_is_recorded_and_a_dead_router_delays_nobody(tmp_path: Path)
 
 
 def test_an_overdue_probe_fails_before_its_window_is_judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("canaries.availability.OVERDUE_MIN_S", 0.0)
+    monkeypatch.setattr("canaries.alarms.availability.OVERDUE_MIN_S", 0.0)
     with servers.scripted(lambda connection: time.sleep(10)) as silent:
         canaries = fleet(tmp_path, {"a": f"http://127.0.0.1:{silent}"}, timeout_s=48.0, window_s=0.3)
         canaries.launch(on_this_host)

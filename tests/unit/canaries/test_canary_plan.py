@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from canaries.plan import KEYS, STEPS, WRONG, Judged, Key, Round, Rounds
+from canaries.dynamodb.plan import KEYS, STEPS, WRONG, Judged, Key, Round, Rounds
 from cluster.core.keys import hash_of
-from loadgen.plan import PlannedOperation
-from loadgen.translate import RecordedOutcome, body_of, outcome_of
+from loadgen.dynamodb.plan import PlannedOperation
+from loadgen.dynamodb.translate import RecordedOutcome, body_of, outcome_of
 
 
 def ok(value: str | None) -> RecordedOutcome:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from canaries.alarm_board import AlarmBoard
-from canaries.alarms import REGIONAL
-from canaries.availability import Sample, Window
-from canaries.series import BLOCKS_KEPT, COARSE_S, Series, read_days
+from canaries.alarms.availability import Sample, Window
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.evaluation import REGIONAL
+from canaries.history.series import BLOCKS_KEPT, COARSE_S, Series, read_days
 from reports.rundir import Probe, ProbeLog, read_probes
 
 
@@ -43,7 +43,7 @@ def test_windows_are_stored_and_found_again(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_weeks_of_windows_stop_growing_and_keep_a_month(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A window an hour stands for one every five minutes."""
-    monkeypatch.setattr("canaries.series.BLOCKS_KEPT", BLOCKS_KEPT // 12)
+    monkeypatch.setattr("canaries.history.series.BLOCKS_KEPT", BLOCKS_KEPT // 12)
     clock = [1_700_000_000.0]
     series = Series(tmp_path / "series.sqlite", wall=lambda: clock[0])
     sizes = []

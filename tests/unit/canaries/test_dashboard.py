@@ -17,7 +17,7 @@ import pytest
 from canaries.dashboard import alarms, drawings, view
 from canaries.dashboard.source import Follower, ShownRun
 from canaries.dashboard.state import HISTORY_S, LOG_MAX, PageState
-from canaries.series import StoredStretch
+from canaries.history.series import StoredStretch
 from loadgen.stats import LoadSecond
 from reports.rundir import NodeInfo, Plan, Probe, RunDir
 from tests.helpers.servers.dashboard import FAULT, HEAL, TOKEN, Shape, make_run, moments, served

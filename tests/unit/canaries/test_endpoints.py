@@ -11,14 +11,14 @@ import msgspec
 import pytest
 
 from blackstart.errors import InputError
-from canaries.cost import monthly_usd
+from canaries.dynamodb.cost import monthly_usd
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.endpoints import endpoints_watched, parse_endpoints
 from chaos.cli import run
 from chaos.commands.watching import canaries as command
 from chaos.commands.watching.request import checked
 from loadgen.address import on_aws, region_of
-from loadgen.aws_credentials import KeyChain
+from loadgen.dynamodb.aws_credentials import KeyChain
 from reports.rundir import Probe
 from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.load import deaf
@@ -154,7 +154,7 @@ def test_only_endpoints_on_aws_have_credentials_searched_for(
     """Nothing is sent, and the search is a mock's."""
     searches: list[str] = []
     session = SimpleNamespace(get_credentials=lambda: searches.append("all"), get_scoped_config=dict)
-    monkeypatch.setattr("loadgen.aws_credentials._session", lambda: session)
+    monkeypatch.setattr("loadgen.dynamodb.aws_credentials._session", lambda: session)
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE"):
         monkeypatch.delenv(name, raising=False)
     watched = command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), False, True)

@@ -18,7 +18,7 @@ import pytest
 
 from canaries.dashboard import view
 from canaries.dashboard.source import Follower
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.table import Admin, TableFailed
 from reports.rundir import read_events
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from blackstart._shared.documents.problems import DocumentError
-from canaries.alarms import alarms_for
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import alarms_for
 from canaries.metrics.cases import WHO, promtool_tests, series_of
 from canaries.metrics.export import SILENT, built_in, exported
 from canaries.metrics.promql import duration, one_of

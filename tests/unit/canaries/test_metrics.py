@@ -16,7 +16,7 @@ import pytest
 
 from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
 from blackstart.errors import InputError
-from canaries.availability import Window
+from canaries.alarms.availability import Window
 from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState

@@ -89,6 +89,16 @@ def test_people_get_one_message_for_an_outage_whenever_the_aggregate_fires(begin
     assert chat(outage | aggregate) == {12: "a fired, b fired", 312: "a cleared, b cleared"}
 
 
+def test_lost_data_does_not_wait_for_the_rest_of_an_outage() -> None:
+    queue = Digests(Store(), "r", gather_s=12, remind_s=NEVER, muted=(), epoch_s=0)
+    queue.add(replace(fired(0), more_within_s=60), 0)
+    assert queue.due_s() == 72
+    queue.add(replace(fired(1), more_within_s=60), 5)
+    assert queue.due_s() == 72, "more of the same cannot put the message off for ever"
+    queue.add(fired(2), 10)
+    assert queue.due_s() == 22
+
+
 def test_people_hear_of_an_aggregate_that_no_endpoint_explains() -> None:
     aggregate = "cfa-availability fired"
     assert chat({0: aggregate}) == {12: aggregate}

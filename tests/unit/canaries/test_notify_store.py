@@ -13,12 +13,12 @@ from typing import Any
 
 import pytest
 
+from canaries.history.series import copy_database
 from canaries.notify import notifier, outbox, store
 from canaries.notify.bodies import digest
 from canaries.notify.delivery import DeliveryResult
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Receiver
-from canaries.series import copy_database
 from tests.helpers.blackstart import wait_until
 
 URL = "http://127.0.0.1:1"
@@ -44,7 +44,7 @@ class Rig:
         self.file = NotifyFile(version=1, receivers=receivers, link=URL + "/endpoints/{endpoint}")
         self.store = store.Store(self.path, self.warnings.append)
         self.notifier = notifier.Notifier(self.file, "c", 0.0, lambda *report: None, store=self.store)
-        self.notifier.resume(log)
+        self.unlogged = self.notifier.resume(log)
         self.notifier.start()
 
     def crash(self) -> None:
@@ -124,6 +124,21 @@ def test_5000_alarms_all_arrive_and_are_one_message_in_a_chat(rig: Rig) -> None:
     rig.notifier.close()
     (message,) = rig.messages["chat"]
     assert digest(message)[:3] == ["Alarms: 5,000 fired", "a0 fired on svc/0: 503", f"{URL}/endpoints/svc%2F0"]
+
+
+def test_a_clearing_that_a_power_cut_has_taken_from_the_log_is_still_delivered(rig: Rig) -> None:
+    rig.start()
+    fired = rig.alarm("a", "fired")
+    wait_until(lambda: rig.heard("hook"))
+    rig.away.add("hook")
+    rig.alarm("a", "cleared")
+    rig.crash()
+    rig.start(log=[fired])
+    assert (rig.notifier.firing, [event["state"] for event in rig.unlogged]) == (set(), ["cleared"])
+    again = rig.alarm("a", "fired")
+    rig.away.clear()
+    wait_until(lambda: len(rig.heard("hook")) == 3)
+    assert rig.heard("hook") == [(fired["wall"], "fired"), (fired["wall"], "cleared"), (again["wall"], "fired")]
 
 
 def test_the_log_adds_what_the_store_has_missed_and_a_clearing_follows_its_firing(rig: Rig) -> None:

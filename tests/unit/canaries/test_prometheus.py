@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 import yaml
 
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.dynamodb.plan import OPERATIONS
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard
 from canaries.metrics.meter import AlarmSeen, Meter
 from canaries.metrics.server import MetricsServer
-from canaries.plan import OPERATIONS
 from canaries.rules.budget import ErrorBudget
 from chaos.commands.watching.dashboard import bound
 from reports.rundir import Probe

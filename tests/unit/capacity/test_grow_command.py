@@ -25,6 +25,7 @@ def test_a_place_is_a_rack_a_zone_or_everywhere() -> None:
     ("text", "why"),
     [
         ("router=1", "only storage nodes"),
+        ("archive=1", "disks.archive"),
         ("az=b", "not understood"),
         ("storage=1,az=", "not understood"),
         ("storage=1,az=a,az=b", "not understood"),

@@ -16,9 +16,9 @@ from cluster.gameday.checks import fair_share
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.reports import throttling
 from loadgen.arrivals import arrival_times
-from loadgen.plan import OperationStream
+from loadgen.dynamodb.plan import OperationStream
+from loadgen.dynamodb.surges import Mix, Surge, shape_of
 from loadgen.profiles import profile_named
-from loadgen.surges import Mix, Surge, shape_of
 from reports.checkers.evidence import History
 from tests.helpers.report_synth import operation
 
@@ -45,6 +45,7 @@ def test_a_surge_keeps_to_its_time_its_rate_and_its_partition() -> None:
 def test_a_surge_that_was_not_sent_is_not_confirmed(sent: int, effect: str) -> None:
     load = SimpleNamespace(recent=lambda _: [{"second": at, "surges": {"sale": sent}} for at in range(5, 15)])
     assert Surging(load, SALE).heal().state == effect
+    assert Surging(load, SALE, to_saturation=True).heal().state == ("confirmed" if sent else "mismatch")
 
 
 @pytest.mark.parametrize(
@@ -54,6 +55,7 @@ def test_a_surge_that_was_not_sent_is_not_confirmed(sent: int, effect: str) -> N
         (SURGE % ", partition: 5", "has only 4"),
         (SURGE % ", partition: 1" + "load: {keys: 1, partitions: 64}", "none of the load's keys"),
         (SURGE % ", ramp: 6s", "as long as its ramp"),
+        (SURGE % ", ramp: 3s, to-saturation: true", "lesson: latency"),
         (SURGE % ", profile: bank", "no profile 'bank'"),
         (SURGE % "" + "expect: {throttled: [{from: 1s}]}", "checks nothing"),
         (SURGE % "" + "expect: {throttled: [{from: 1m, at-most: 0}]}", "has ended by then"),

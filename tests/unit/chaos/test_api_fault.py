@@ -151,7 +151,7 @@ method:
 
 
 def test_the_example_of_the_manual_hits_requests_of_the_load(tmp_path: Path) -> None:
-    page = (DOCS / "playbooks.md").read_text()
+    page = (DOCS / "reference/playbooks.md").read_text()
     example = next(text for text in page.split("```") if "One put in ten loses its answer" in text)
     file = tmp_path / "example.yaml"
     file.write_text(example.removeprefix("yaml"))

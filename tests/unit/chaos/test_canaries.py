@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from blackstart.errors import InputError
-from canaries.alarm_board import AlarmBoard
+from canaries.alarms.board import AlarmBoard
 from canaries.monitor.display import line, picture
 from chaos.commands.live import ScreenState
 from chaos.engine.canary import RealCanaries

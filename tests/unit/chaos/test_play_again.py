@@ -18,7 +18,7 @@ from cluster.gameday.explore.language.file import to_yaml
 from cluster.gameday.explore.scenario import Scenario
 from cluster.gameday.planning.prepare import prepare
 from cluster.topology import DIRECTORY
-from reports.render import again
+from reports.render import replay_command
 from reports.rundir import Expectation, Plan, RunDir
 from tests.helpers.in_process.verdicts import verdict_on
 
@@ -55,7 +55,7 @@ def test_a_playbook_of_ones_own_is_played_from_what_the_run_kept(
     (home / "x.yaml").unlink()
     (home / "sub" / "mine.yaml").unlink()
     monkeypatch.chdir(elsewhere)
-    played(again.play_again(run, plan), capsys)
+    played(replay_command.play_again(run, plan), capsys)
     after = prepare(str(run.playbook))
     assert (after.seed, after.subject, after.variables) == (5, before.subject, {})
     assert after.plan.title == "costs ${MONEY}, in c"
@@ -65,17 +65,17 @@ def test_a_playbook_of_ones_own_is_played_from_what_the_run_kept(
 def test_a_shipped_playbook_is_played_by_its_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run, plan = recorded(prepare("az-power-off"), tmp_path)
     plan = msgspec.structs.replace(plan, plant="no-fsync")
-    command = again.play_again(run, plan)
+    command = replay_command.play_again(run, plan)
     assert command.endswith("run az-power-off --seed 42 --runtime simulated --plant no-fsync")
     played(command, capsys)
     run, plan = recorded(replace(prepare("az-power-off"), variables={"ZONE": "c"}), tmp_path)
-    assert str(run.playbook) in again.play_again(run, plan), "its name alone would not bring the value back"
+    assert str(run.playbook) in replay_command.play_again(run, plan), "its name alone would not bring the value back"
 
 
 def test_a_saved_scenario_is_played_from_what_the_run_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run = RunDir.create(tmp_path, "seed-3", 3)
     run.playbook.write_text(to_yaml(Scenario(seed=3)))
-    played(again.play_again(run, Plan(playbook="seed-3", runtime="simulated", seed=3)), capsys)
+    played(replay_command.play_again(run, Plan(playbook="seed-3", runtime="simulated", seed=3)), capsys)
 
 
 def test_a_scenario_is_known_however_it_was_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

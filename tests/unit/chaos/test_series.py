@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 from itertools import pairwise
 
@@ -112,6 +113,22 @@ def test_series_that_cannot_be_are_refused(text: str, why: str) -> None:
 def test_a_series_by_itself_is_no_plan() -> None:
     with pytest.raises(InputError, match="is a series"):
         make_plan(parse(TEXT.format(action=ROLL), "x"), NODES, 1)
+
+
+def test_a_drawn_loss_of_data_waits_for_earlier_faults_even_if_they_are_late() -> None:
+    method = [
+        {"action": "pause", "targets": "one", "for": "1s", "optional": True},
+        {"action": "disk-lost", "targets": "one", "at": "5s", "for": "1s", "optional": True},
+    ]
+    playbook = parse(
+        json.dumps({"title": "x", "targets": {"one": {"select": "node=storage-a1"}}, "method": method}), "x"
+    )
+    plan = make_plan(playbook, NODES, 1)
+    pause, loss = plan.actions
+    view = View(frozenset(), ())
+    assert not_alone(loss, plan, playbook, set(), False, view)
+    assert not_alone(loss, plan, playbook, {pause.number}, True, view)
+    assert not not_alone(loss, plan, playbook, {pause.number}, False, view)
 
 
 def test_one_that_wants_to_be_alone_waits_for_those_before_it_and_for_the_groups() -> None:

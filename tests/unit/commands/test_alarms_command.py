@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from canaries import alarms
-from canaries.availability import Window
+from canaries.alarms import evaluation
+from canaries.alarms.availability import Window
 from canaries.rules.file import EXAMPLE
 from chaos import cli
 
@@ -98,19 +98,19 @@ def test_mistakes_are_told_together(
     assert [text for text in wanted if text not in said] == []
 
 
-class Stuck(alarms.Alarm):
+class Stuck(evaluation.Alarm):
     """Never clears."""
 
-    def take(self, window: Window) -> alarms.AlarmChange | None:
+    def take(self, window: Window) -> evaluation.AlarmChange | None:
         return None if self.firing else super().take(window)
 
 
-class Hopeful(alarms.Alarm):
+class Hopeful(evaluation.Alarm):
     """Takes no data for success."""
 
-    def _see(self, window: Window) -> alarms.WindowState:
+    def _see(self, window: Window) -> evaluation.WindowState:
         seen = super()._see(window)
-        return alarms.WindowState(bad=False, good=True) if self.shares[-1] is None else seen
+        return evaluation.WindowState(bad=False, good=True) if self.shares[-1] is None else seen
 
 
 @pytest.mark.parametrize(
@@ -118,9 +118,9 @@ class Hopeful(alarms.Alarm):
     [(Stuck, "FAILED a zone outage is a ticket"), (Hopeful, "FAILED missing data does not clear an alarm")],
 )
 def test_a_defect_of_the_engine_fails_the_examples_tests(
-    plant: type[alarms.Alarm], failed: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+    plant: type[evaluation.Alarm], failed: str, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(alarms, "Alarm", plant)
+    monkeypatch.setattr(evaluation, "Alarm", plant)
     assert cli.run(["alarms", "test", str(EXAMPLE)]) == 1
     assert failed in capfd.readouterr().out
 

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from canaries import alarms
+from canaries.alarms import evaluation
 from canaries.rules.file import EXAMPLE
 from chaos import cli
 from tests.helpers.places import DOCS
 from tests.helpers.programs import needs
 
-(BY_HAND,) = re.findall(r"```yaml\n(rule_files:.*?)```", (DOCS / "alarms.md").read_text(), re.DOTALL)
+(BY_HAND,) = re.findall(r"```yaml\n(rule_files:.*?)```", (DOCS / "reference/alarm-rules.md").read_text(), re.DOTALL)
 VALUES = "1x2 0x4 1x5"
 MORE = "    alert_rule_test:"
 
@@ -78,8 +78,8 @@ def test_exported_tests_pass_both(tmp_path: Path) -> None:
 def test_an_alarm_of_ours_that_never_clears_fails_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    take = alarms.Alarm.take
-    monkeypatch.setattr(alarms.Alarm, "take", lambda self, window: None if self.firing else take(self, window))
+    take = evaluation.Alarm.take
+    monkeypatch.setattr(evaluation.Alarm, "take", lambda self, window: None if self.firing else take(self, window))
     assert ours(written(tmp_path)) == 1
     assert 'differs at 90s\n         wanted no alarm\n         got    {alarm="cfa-zone-b"' in capfd.readouterr().out
 

@@ -119,7 +119,7 @@ def test_a_logged_compare_and_set_that_fails_without_an_error_has_seen_another_v
 
 
 def test_the_example_of_the_manual(check):
-    page = (DOCS / "consistency.md").read_text()
+    page = (DOCS / "game-days/consistency.md").read_text()
     history = re.search(r"```clojure\n(.*?)```", page, re.DOTALL)[1]
     code, said = check(history, "serializable")
     assert (code, said in page) == (1, True), said

@@ -90,8 +90,8 @@ def test_a_dry_run_as_json_is_the_plan(capfd: pytest.CaptureFixture[str]) -> Non
 @pytest.mark.parametrize("argv", [[], ["--help"]])
 def test_commands_are_listed_by_section(argv: list[str], capfd: pytest.CaptureFixture[str]) -> None:
     cli.run(argv)
-    text = "".join(capfd.readouterr()).rpartition("Your system")[2]
-    order = ["schema", "Game days", "recheck", "Monitoring", "dashboard", "Blackstart's database", "plants"]
+    text = "".join(capfd.readouterr()).partition("Game days")[2]
+    order = ["recheck", "Canaries, alarms", "dashboard ", "Finding weaknesses", "schema", "Blackstart's data", "plants"]
     assert sorted(order, key=text.index) == order
 
 

@@ -100,6 +100,30 @@ def test_status_names_a_failing_archive_and_a_table_that_is_being_restored() -> 
     assert "its table is being restored" in out.getvalue()
 
 
+@pytest.mark.parametrize(
+    ("free_mib", "trouble", "words"),
+    [
+        (100, "", ""),
+        (None, "put x: AccessDenied", ""),
+        (40, "", "only 40 of 512 MiB free. 'blackstart backup delete' makes room"),
+        (32, "", "only 32 of 512 MiB free, and is full: backups, exports and imports fail. 'blackstart backup delete'"),
+        (None, "put x: InsufficientStorage: no", "the archive is full: backups, exports and imports fail. 'blackstart"),
+    ],
+)
+def test_status_says_that_the_archive_is_full_and_what_to_do(free_mib: int | None, trouble: str, words: str) -> None:
+    node = {"az": "a", "rack": "a1", "address": "", "answers": True, "uptime_s": 1.0, "rss_bytes": 1, "replicas": [],
+            "leads": 0}  # fmt: skip
+    rows: list[dict[str, Any]] = [{**node, "name": "storage-a1", "role": "storage", "archive_trouble": trouble}]
+    if free_mib is not None:
+        disk = {"disk_free_bytes": free_mib << 20, "disk_bytes": 512 << 20}
+        rows.append({**node, "name": "archive", "role": "archive", **disk})
+    out = io.StringIO()
+    made: Any = SimpleNamespace(kind="local", endpoints={})
+    show_status(Console(file=out, width=120), made, rows)
+    assert words in out.getvalue()
+    assert ("makes room" in out.getvalue()) == bool(words)
+
+
 class Interrupting:
     """A runtime whose user presses Ctrl-C while a cluster starts, or once it is up and does not serve yet."""
 

@@ -116,7 +116,7 @@ def test_an_api_fault_needs_a_router_among_those_selected() -> None:
 def test_only_a_confirmed_fault_exits_with_0(state, code, tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr(
-        "chaos.systems.external.ad_hoc.inject_on_targets",
+        "chaos.systems.ad_hoc.inject_on_targets",
         lambda *_: AdHocFault("h0", Mock(action=Mock(targets=("a",))), Effect(state, "seen")),
     )
     inject = ["fault", "inject", "pause", "--select", "az=a", "--targets", "t.yaml"]

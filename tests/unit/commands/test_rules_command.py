@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from canaries.alarms import Rule
+from canaries.alarms.evaluation import Rule
 from canaries.config import Endpoint
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.watchlist import Watchlist

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from canaries.catalog import FILE, Entry, QuietPeriod
 from canaries.dashboard import view
 from canaries.dashboard.history import history_of
 from canaries.dashboard.source import Follower, ShownRun
-from canaries.incidents import FailedProbe, Incidents
+from canaries.history.catalog import FILE, Entry, QuietPeriod
+from canaries.history.incidents import FailedProbe, Incidents
 from canaries.rules.budget import budgets
 from tests.helpers.monitored import Monitored
 from tests.helpers.servers.dashboard import TOKEN, served

@@ -12,12 +12,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from canaries.availability import Window
+from canaries.alarms.availability import Window
 from canaries.dashboard import view, zones
 from canaries.dashboard.server import Board
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
-from canaries.series import Series
+from canaries.history.series import Series
 from canaries.sources import store
 from canaries.sources.counts import Counts, Labels, Requests, SourceReading
 from cluster.gameday import watch

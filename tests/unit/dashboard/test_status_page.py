@@ -6,11 +6,11 @@ import os
 import time
 from pathlib import Path
 
-from canaries.catalog import Entry, QuietPeriod
-from canaries.incidents import Incident
+from canaries.alarms.watchdog import SILENT
+from canaries.history.catalog import Entry, QuietPeriod
+from canaries.history.incidents import Incident
+from canaries.history.uptime import DAY_S, DailyUptime
 from canaries.status.page import StatusPage
-from canaries.uptime import DAY_S, DailyUptime
-from canaries.watchdog import SILENT
 from tests.helpers.monitored import Monitored
 
 
@@ -40,6 +40,19 @@ def test_each_state_is_published_without_anything_private(tmp_path: Path) -> Non
         run.watch(entries, QuietPeriod(kind=kind, begin=now, end=now + 9, endpoints=("secret", "b"), reason="secret"))
         assert state(outage) == expected
     assert [path.stat().st_mode & 0o777 for path in (site, *site.iterdir())] == [0o755, 0o644, 0o644, 0o644]
+
+
+def test_an_outage_is_not_listed_again_as_slowness(tmp_path: Path) -> None:
+    run, now = Monitored(tmp_path, [Entry(name="a", title="Shop", public=True)]), time.time()
+    outage = Incident("a", now, "down", "availability", "critical", "")
+
+    def lists_slowness(fired: float) -> bool:
+        slowness = Incident("a", fired, "slow", "latency", "critical", "")
+        StatusPage(tmp_path / "site", "Acme", run.records).write(run.catalog, [outage, slowness], (), now)
+        return "Degraded" in (tmp_path / "site/index.html").read_text()
+
+    assert not lists_slowness(fired=now)
+    assert lists_slowness(fired=now - 600)
 
 
 def test_each_probe_counts_once_and_on_its_day(tmp_path: Path) -> None:

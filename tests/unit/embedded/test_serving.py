@@ -13,7 +13,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from chaos import cli
 from cluster.runtime.control import Control, Unreachable
 from cluster.runtime.embedded import ServerRefused
-from loadgen.table import Admin
+from loadgen.dynamodb.table import Admin
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import KEYED, client_of
 

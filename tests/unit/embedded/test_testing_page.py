@@ -1,4 +1,4 @@
-"""What docs/testing-your-application.md promises: its example catches the fault in the shop, and passes once that is
+"""What docs/applications/dynamodb.md promises: its example catches the fault in the shop, and passes once that is
 mended; the description of the control API is that of the code."""
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from cluster.gameday.serve.answers import COUNTS, ActiveAnswers, WantedAnswer
 from cluster.gameday.serve.witness import WitnessVerdict
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-BLOCKS = re.findall(r"```python\n# (\S+)[^\n]*\n(.*?)```", (DOCS / "testing-your-application.md").read_text(), re.S)
+BLOCKS = re.findall(r"```python\n# (\S+)[^\n]*\n(.*?)```", (DOCS / "applications/dynamodb.md").read_text(), re.S)
 
 
 def played(path: Path, shop: str, *flags: str) -> str:

@@ -14,7 +14,7 @@ from chaos.machines.agent import hostops
 from chaos.nemesis.availability import listed
 from chaos.playbook.actions import ACTIONS
 from chaos.playbook.load import PLAYBOOKS
-from chaos.systems.external.file import load
+from chaos.systems.file import load
 from cluster.gameday.planning.playable import lacking
 from tests.helpers.places import DOCS
 from tests.unit.faults.plug_in import with_plug_in
@@ -53,6 +53,7 @@ MISUSES = {
     "slow-disk": (ONE, "with: {lag: 2s}", "1ms to 500ms"),
     "disk-read-only": ("node=router-a", "", "no disk"),
     "disk-error": ("role=storage", "", BUDGET),
+    "disk-lost": ("node=archive", "", "no disk holds a log"),
     "clock-skew": (ONE, "}\n  - {action: clock-drift, targets: who, for: 1s", "still has 'first'"),
     "clock-drift": (ONE, "with: {percent: 1000}", "percent"),
     "partition": ("all", "", BUDGET),
@@ -63,8 +64,10 @@ MISUSES = {
     "bit-rot": (ONE, "with: {place: log, space: free}", "no free space in the log"),
     "drain": ("node=storage-z1", "", "no node 'storage-z1'"),
     "api-fault": (ONE, "with: {what: stale}", "no router"),
+    "message-damage": (ONE, "", "only the simulator"),
 }
-NO_FAULTS = {"surge", "restore", "grow", "deploy", "human"}
+NO_FAULTS = {"surge", "restore", "restore-backup", "upgrade", "grow", "deploy", "human", "one-of"}
+"""``one-of`` draws one of the faults that the playbook gives it; tests/unit/drills has its misuses."""
 FAULTS = sorted(set(ACTIONS) - NO_FAULTS)
 
 
@@ -96,7 +99,7 @@ def test_a_misuse_is_refused_before_anything_is_made(tmp_path, capsys, monkeypat
 
 @pytest.mark.parametrize("name", [it for it in FAULTS if it not in (*OF_PODS, *WITHOUT_PLAYBOOK)])
 def test_the_page_names_its_playbook_and_knows_whether_it_is_simulated(name):
-    rows = [line.split("|") for line in (DOCS / "faults.md").read_text().splitlines() if line.startswith("|")]
+    rows = [line.split("|") for line in (DOCS / "reference/faults.md").read_text().splitlines() if line.startswith("|")]
     ((*_, simulated, playbook, _),) = [row for row in rows if f"`{name}`" in row[1]]
     assert re.search(rf"action: {name}[,\n]", (PLAYBOOKS / f"{playbook.strip('` ')}.yaml").read_text())
     assert ("yes" in simulated) == (lacking(name, faults()[name].example if name in faults() else {}) is None)
@@ -104,7 +107,7 @@ def test_the_page_names_its_playbook_and_knows_whether_it_is_simulated(name):
 
 def test_the_page_on_hosts_has_a_target_file(tmp_path):
     (tmp_path / "hosts.yaml").write_text(
-        re.findall(r"```yaml\n(.*?)```", (DOCS / "hosts.md").read_text(), re.DOTALL)[0]
+        re.findall(r"```yaml\n(.*?)```", (DOCS / "game-days/hosts.md").read_text(), re.DOTALL)[0]
     )
     assert load(tmp_path / "hosts.yaml").on_hosts
 

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from canaries.availability import Sample, Window
-from canaries.series import Series, read_days
+from canaries.alarms.availability import Sample, Window
+from canaries.history.series import Series, read_days
 from chaos.cli import run as blackstart
 from cluster.core import archive
 from cluster.core.side import is_side

@@ -2,7 +2,8 @@ import threading
 
 import pytest
 
-from tests.helpers.servers.shop import Shop
+from tests.helpers.in_process.journeys import Day
+from tests.helpers.servers.shop import API, Shop
 
 
 @pytest.fixture
@@ -13,3 +14,8 @@ def shop(monkeypatch):
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
         server.shutdown()
+
+
+@pytest.fixture
+def begin(tmp_path, shop):
+    return lambda text=API, **orders: Day(tmp_path, shop, text, **orders)

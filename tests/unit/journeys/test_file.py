@@ -1,12 +1,14 @@
 """A journey's file, and its place in a target file."""
 
+import hashlib
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import InputError
-from chaos.systems.external import file as target_file
+from chaos.systems import file as target_file
 from loadgen.journey import file
 from loadgen.journey.templates import Scope, literal
 
@@ -32,7 +34,13 @@ READ = 'read: {get: "/orders/{id}"}\n'
         (WRITE + READ + "setup: {command: ls}", "'command' and 'service' go together"),
         (WRITE + READ + "setup: [{get: /}, {command: ls, service: web}]", "commands run before all requests"),
         (WRITE + READ + "headers: {Key: '${ABSENT}'}", "line 3: headers.Key: ABSENT has no value"),
-        (WRITE.replace('"{value}"', "{value}") + READ, "line 1: write: no request sends the unique value"),
+        (WRITE.replace('"{value}"', "text") + READ, "line 1: write: no request sends the unique value"),
+        (WRITE.replace("note:", "country: NO, note:") + READ, 'write[0].json.country: NO is ambiguous: write "NO"'),
+        (WRITE + READ.replace("}\n", f", items: '{'[' * 3000}'}}"), "neither a JMESPath expression nor a CSS selector"),
+        (WRITE + READ.replace("}\n", f", body: '{'(' * 3000}'}}"), "line 2: read.body: is nested too deeply"),
+        (WRITE + READ.replace("/orders", "https://a.invalid"), "Only a login may be on another"),
+        (WRITE + READ + "login: {post: 'https://me:pw@a.invalid/'}", "its URL has a password"),
+        (WRITE + READ + "login: {post: '${LOGIN:-a.invalid}/in'}", "line 3: login: its host is not of the form"),
         (WRITE.replace("{json: id}", "{json: order-id}") + READ, "is not a JMESPath expression"),
         (WRITE.replace("{id:", "{value:") + READ, "'value' has a meaning of its own"),
         ("method: []", "this is a playbook, not a journey"),
@@ -43,6 +51,18 @@ def test_a_mistake_is_named_with_its_line(text, problem):
     with pytest.raises(DocumentError) as refusal:
         file.parse(text, "shop.yaml", {})
     assert problem in str(refusal.value)
+
+
+def test_a_body_has_what_was_written():
+    written = "{zip: 01234, at: 12:30, phone: +4930, n: -3, x: 1.5, paid: true, no: null, in: [0x1F], note: {value}}"
+    journey, _ = file.parse(WRITE.replace('{note: "{value}"}', written) + READ, "shop.yaml", {})
+    texts = {"zip": "01234", "at": "12:30", "phone": "+4930", "in": ["0x1F"], "note": "{value}"}
+    assert journey.write[0].json_ == texts | {"n": -3, "x": 1.5, "paid": True, "no": None}
+
+
+def test_canaries_still_know_a_journey_that_an_earlier_release_has_proved():
+    journey, _ = file.load(file.EXAMPLE, {"SHOP_PASSWORD": "x"})
+    assert hashlib.sha256(repr(journey).encode()).hexdigest()[:16] == "8390b45a46f48683"
 
 
 def test_a_secret_is_in_no_journey_and_no_message():

@@ -13,10 +13,12 @@ HOST = "https://shop.invalid"
 TOKEN, CSRF, LATER_CSRF = "e1f2" * 6, "a1b2" * 6, "c3d4" * 6
 
 
-def entry(method, url, status=200, *, sends=None, body="", headers=None, answers=None):
+def entry(method, url, status=200, *, sends=None, text=None, body="", headers=None, answers=None):
     request = {"method": method, "url": url if "://" in url else HOST + url, "headers": pairs(headers)}
     if isinstance(sends, str):
         request["postData"] = {"mimeType": "application/x-www-form-urlencoded", "text": sends}
+    elif text:
+        request["postData"] = {"mimeType": "text/plain", "text": text}
     elif sends:
         request["postData"] = {"mimeType": "application/json", "text": json.dumps(sends)}
     content = {"mimeType": "text/html", "text": body}
@@ -76,6 +78,7 @@ def test_a_recording_gives_a_journey_that_proves_itself_and_holds_no_secret(make
     ]
     assert "list" in yaml.safe_load(path.read_text())
     monkeypatch.setenv("APP_PASSWORD", PASSWORD)
+    monkeypatch.setenv("APP_USER", "tester")
     assert cli.run(["journey", "--try", str(path), "--url", shop.url]) == 0
     if "api" in path.read_text():
         assert not shop.orders
@@ -141,6 +144,15 @@ def test_a_login_by_basic_auth_and_a_redirect_with_a_message(make, tmp_path, sta
         {"url": "/graphql", "sends": {"query": 'mutation { login(user: "a", password: "hunter2") { token } }'}},
         {"url": "/in?key=hunter2hunter2", "sends": {"password": "x"}},
         {"url": "/in", "sends": {"pw": "x"}, "headers": {"Authorization": 'Token token="hunter2", user="a"'}},
+        {"url": "/in", "sends": {"benutzer": "hunter2", "passwort": "x"}},
+        {"url": "/login", "sends": {"who": "ada", "geheim": "hunter2", "remember": "on"}},
+        {"url": "/rest/login?u=ada&p=hunter2"},
+        {"url": "/q", "sends": {"query": "mutation($p:String){in(password:$p)}", "variables": {"p": "hunter2"}}},
+        {"url": "/q", "sends": {"query": 'mutation { signIn(who: "ada", word: "hunter2") { token } }'}},
+        {"url": "/q", "sends": {"jsonrpc": "2.0", "method": "login", "params": ["ada", "hunter2"]}},
+        {"url": "/in", "text": "user=ada&password=hunter2"},
+        {"url": "/login", "text": "<in><who>ada</who><word>hunter2</word></in>"},
+        {"url": "/login", "text": "ada:hunter2"},
     ],
 )
 def test_a_secret_becomes_a_variable_wherever_it_stands(make, tmp_path, request_):
@@ -160,9 +172,214 @@ def test_a_secret_becomes_a_variable_wherever_it_stands(make, tmp_path, request_
         ([entry("POST", "/new", 500, sends="a=zebra4711")], "log.entries[0] sends the marker, but got HTTP 500"),
         ([entry("GET", "http://[broken/")], "log.entries[0] cannot be read"),
         ([entry("GET", "/")] * 20_001, "the limit is 20,000"),
+        (
+            [entry("GET", "wss://shop.invalid/", 101) | {"_webSocketMessages": [{"data": "zebra4711"}]}],
+            "log.entries[0] sends the marker, but journeys use HTTP/1.1, and support neither WebSocket",
+        ),
+        (
+            [entry("POST", "/new", 201, sends="a=zebra4711"), entry("POST", "/open", body="zebra4711")],
+            "log.entries[1] shows it, but may change something",
+        ),
     ],
-    ids=range(8),
+    ids=range(10),
 )
 def test_a_broken_recording_is_refused_with_the_place(make, entries, problem, capsys):
     assert make(entries) == 2
     assert problem in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.fixture
+def journey_from(make, tmp_path):
+    def journey_from(*entries):
+        assert make(list(entries)) == 0
+        return yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+
+    return journey_from
+
+
+SAVE = entry("POST", "/notes", 201, sends={"note": "zebra4711"}, body={"id": 57})
+OPEN = entry("GET", "/notes/57", body={"note": "zebra4711"})
+
+
+def test_a_form_says_which_field_is_the_password_and_which_are_its_own(journey_from):
+    form = "<input name=n><input type=password name=p><input type=hidden name=step value=1>"
+    journey = journey_from(
+        entry("GET", "/", body=form), entry("POST", "/", 303, sends="u=ada&p=ada&step=1"), SAVE, OPEN
+    )
+    assert journey["login"][-1]["form"] == {"u": "${APP_USER}", "p": "${APP_PASSWORD}", "step": "1"}
+
+
+def test_a_login_on_another_host_names_that_by_a_variable(journey_from):
+    code = {"Location": f"{HOST}/back?code=c0de12345678"}
+    journey = journey_from(
+        entry("POST", "https://id.invalid/auth", 302, sends="username=ada&password=hunter2", answers=code),
+        entry("POST", "https://id.invalid/token", sends="code=c0de12345678", body={"access_token": TOKEN}),
+        SAVE,
+        OPEN,
+    )
+    first, second = journey["login"]
+    assert (first["post"], second["post"]) == ("${APP_LOGIN_URL}/auth", "${APP_LOGIN_URL}/token")
+    assert re.search(first["capture"]["code"]["pattern"], "/back?state=1&code=other")[1] == "other"
+    assert (second["form"], journey["headers"]) == ({"code": "{code}"}, {"Authorization": "Bearer {token}"})
+
+
+@pytest.mark.parametrize(
+    ("read", "sent"),
+    [
+        (entry("POST", "/q", sends={"query": "{ note(id: 57) { text } }"}), "{ note(id: {id}) { text } }"),
+        (entry("POST", "/q", sends={"jsonrpc": "2.0", "id": 1, "method": "get", "params": {"id": 57}}), "'id': '{id}'"),
+        (entry("GET", "/trpc/note.get?input=%7B%22id%22%3A57%7D"), '{"id":{id}}'),
+    ],
+)
+def test_an_id_within_a_query_is_that_of_each_write(journey_from, read, sent):
+    assert sent in str(journey_from(SAVE, read | {"response": OPEN["response"]})["read"])
+
+
+def test_a_search_by_post_is_not_the_write_and_a_mutation_can_delete(journey_from):
+    search = entry("POST", "/notes/search", sends={"q": "zebra4711"}, body={"hits": [{"note": "zebra4711"}]})
+    delete = entry("POST", "/q", sends={"query": "mutation { deleteNote(id: 57) }"})
+    journey = journey_from(search, SAVE | {"response": SAVE["response"] | {"status": 200}}, search, OPEN, delete)
+    assert ([step["post"] for step in journey["write"]], journey["list"]["post"]) == (["/notes"], "/notes/search")
+    assert journey["delete"][0]["json"] == {"query": "mutation { deleteNote(id: {id}) }"}
+
+
+def test_every_request_is_used_or_listed_whatever_their_order(journey_from, capsys):
+    entries = [
+        entry("POST", "/cart", 201, sends={"sku": 7}),
+        entry("POST", "/feedback", 201, sends={"stars": 5}),
+        entry("GET", "/missing", 404),
+        entry("GET", "/manifest", body="no base64!"),
+        SAVE,
+        OPEN,
+    ]
+    entries[3]["response"]["content"]["encoding"] = "base64"
+    dated = [one | {"startedDateTime": f"2030-01-01T10:00:0{second}Z"} for second, one in enumerate(entries)]
+    journey = journey_from(*reversed(dated), {"request": {}})
+    assert [step["post"] for step in journey["write"]] == ["/cart", "/notes"]
+    left_out = [line for line in capsys.readouterr().out.splitlines() if line.startswith("left out")]
+    assert [line.partition("): ")[2][:14] for line in left_out] == [
+        "GET /missing",
+        "GET /manifest",
+        "log.entries[6]",
+        "POST /feedback",
+    ]
+
+
+def test_an_upload_is_read_back_as_a_file_and_a_bookmark_is_made_unique(journey_from):
+    parts = [("url", "https://example.com/", None), ("title", "zebra4711", None), ("photo", "", "me.JPG")]
+    upload = entry("POST", "/photos", 201, body={"id": 57, "file": "/media/me_1a2b.jpg"})
+    params = [{"name": name, "value": value, "fileName": file} for name, value, file in parts]
+    upload["request"]["postData"] = {"mimeType": "multipart/form-data; boundary=B", "params": params}
+    pictures = [entry("GET", path, answers={"Content-Type": "image/png"}) for path in ("/logo", "/media/me_1a2b.jpg")]
+    journey = journey_from(upload, *pictures)
+    (write,) = journey["write"]
+    assert write["multipart"] == {"url": "https://example.com/?n={number}", "title": "{value}"}
+    assert (write["files"], write["capture"]) == ({"photo": {"name": "{value}.png"}}, {"file": {"json": "file"}})
+    assert journey["read"] == {"get": "{file}"}
+
+
+@pytest.mark.parametrize(
+    "second_step",
+    [
+        entry("POST", "/two-factor-challenge", 302, sends="code=492817"),
+        entry("POST", "/mfa/verify/492817"),
+        entry("POST", "/login", sends={"password": "hunter2"}, headers={"X-Otp": "492817"}),
+    ],
+)
+def test_a_one_time_code_belongs_to_the_login_and_is_not_kept(journey_from, capsys, second_step):
+    mistyped = entry("POST", "/mfa/verify/135790", 401)
+    journey = journey_from(entry("POST", "/login", sends={"password": "hunter2"}), mistyped, second_step, SAVE, OPEN)
+    said = capsys.readouterr().out
+    assert ("${APP_CODE}" in str(journey["login"]), "cannot be sent again" in said) == (True, True)
+    assert not re.search("492817|135790", f"{journey} {said}")
+
+
+def test_a_password_that_each_call_repeats_is_not_kept(journey_from):
+    def call(method, *arguments):
+        return {"jsonrpc": "2.0", "method": "call", "params": {"method": method, "args": arguments}}
+
+    save = entry("POST", "/rpc", sends=call("create", "hunter22", "ada:hunter22", "zebra4711"), body={"id": 57})
+    login = entry("POST", "/rpc", sends=call("login", "ada", "hunter22"))
+    assert "hunter2" not in str(journey_from(login, save, OPEN))
+
+
+def test_a_login_goes_where_its_form_says_if_that_has_a_token(journey_from):
+    action = "/authenticate?session_code=a1b2c3d4e5&tab_id=x"
+    form = entry("GET", "/auth", body=f'<form action="{action}"><input type=password name=password></form>')
+    page, login = journey_from(form, entry("POST", action, 302, sends="password=hunter2"), SAVE, OPEN)["login"]
+    assert page["capture"] == {"action": {"html": 'form[action*="authenticate"]'}}
+    assert (login["post"], "query" in login) == ("{action}", False)
+
+
+def test_an_item_with_its_parents_id_or_an_id_in_its_slug(journey_from, tmp_path):
+    save = entry("POST", "/projects/1/tasks", 201, sends={"note": "zebra4711"}, body={"id": 1})
+    read = entry("GET", "/projects/1/tasks/1", body={"note": "zebra4711"})
+    assert journey_from(save, read)["read"] == {"get": "/projects/1/tasks/{id}"}
+    (tmp_path / "shop.journey.yaml").unlink()
+    save = entry("POST", "/posts", 302, sends="title=zebra4711", answers={"Location": "/posts/41-zebra4711"})
+    read = entry("GET", "/posts/41-zebra4711", body="zebra4711")
+    journey = journey_from(save, read, entry("POST", "/posts/41-zebra4711", 302, sends="_method=delete"))
+    assert (journey["read"], journey["delete"][0]["post"]) == ({"get": "/posts/{id}"}, "/posts/{id}")
+
+
+@pytest.mark.parametrize(
+    ("path", "sends", "is_read"),
+    [
+        ("/notes/57/add-to-list", {"id": 57}, False),
+        ("/q", {"operationName": "MoveToList", "variables": {"id": 57}}, False),
+        ("/q", {"operationName": "GetNote", "variables": {"id": 57}}, True),
+        ("/q", {"query": "fragment F on Note { text } query { note(id: 57) { ...F } }"}, True),
+        ("/q", {"query": "query A { note(id: 57) } mutation B { pin(id: 57) }", "operationName": "B"}, False),
+    ],
+)
+def test_a_post_is_the_read_only_if_it_says_that_it_changes_nothing(make, path, sends, is_read):
+    assert make([SAVE, entry("POST", path, sends=sends, body={"note": "zebra4711"})]) == (0 if is_read else 2)
+
+
+def test_a_change_of_an_existing_item_gives_an_update(make, tmp_path):
+    changed = {"bio": "zebra4711"}
+    assert make([entry("PUT", "/me", sends=changed), entry("GET", "/me", body=changed)]) == 0
+    journey = yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+    assert (journey["updates"], journey["read"]) == (True, {"get": "/me"})
+
+
+@pytest.mark.parametrize("had_it_before", [False, True])
+def test_only_a_cookie_from_before_the_recording_must_come_from_the_environment(make, tmp_path, had_it_before):
+    cookie, order = {"Cookie": "visit=abcdef123456"}, {"id": 1, "note": "zebra4711"}
+    entries = [
+        entry("GET", "/", headers=cookie if had_it_before else {}, answers={"Set-Cookie": "visit=abcdef123456"}),
+        entry("POST", "/orders", 201, sends={"note": "zebra4711"}, body=order, headers=cookie),
+        entry("GET", "/orders/1", body=order, headers=cookie),
+    ]
+    assert make(entries) == 0
+    journey = yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+    assert ("headers" in journey, "login" in journey) == (had_it_before, not had_it_before)
+
+
+def test_an_attachment_is_read_by_its_link_on_the_page_of_its_item(make, tmp_path):
+    write = entry("POST", "/app/issue", 302, answers={"Location": "/app/issue1"})
+    fields = [{"name": "title", "value": "zebra4711"}, {"name": "file", "fileName": "notes.txt", "value": "text"}]
+    write["request"]["postData"] = {"mimeType": "multipart/form-data; boundary=B", "params": fields}
+    download = entry("GET", "/app/file7/notes.txt", body="text")
+    download["response"]["content"]["mimeType"] = "text/plain"
+    page = entry("GET", "/app/issue1", body="<h1>zebra4711</h1><a href=file7/notes.txt>notes.txt</a>")
+    assert make([write, page, download]) == 0
+    journey = yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+    assert journey["read"] == {"get": "/app/{file}/{value}.txt"}
+    assert journey["write"][-1]["capture"]["file"]["containing"] == "{value}.txt"
+
+
+def test_a_project_is_made_in_the_setup_and_a_list_keeps_its_own_number(make, tmp_path):
+    entries = [
+        entry("POST", "/login", 303, sends="password=hunter2", answers={"Location": "/"}),
+        entry("GET", "/projects/new", body=f"<form><input type=hidden name=csrf value={CSRF}></form>"),
+        entry("POST", "/projects/new", 303, sends=f"name=demo&csrf={CSRF}", answers={"Location": "/demo"}),
+        entry("POST", "/demo/new", 303, sends="title=zebra4711", answers={"Location": "/demo/ticket/1"}),
+        entry("GET", "/demo/ticket/1", body="<h1>zebra4711</h1>"),
+        entry("GET", "/demo/report/1", body="<ul id=tickets><li><a>zebra4711</a></ul>"),
+    ]
+    assert make(entries) == 0
+    journey = yaml.safe_load((tmp_path / "shop.journey.yaml").read_text())
+    page, creation = journey["setup"]
+    assert (page["get"], creation["form"]["csrf"], creation["signed-in"]) == ("/projects/new", "{csrf}", True)
+    assert (journey["read"]["get"], journey["list"]["get"]) == ("/demo/ticket/{id}", "/demo/report/1")

@@ -1,6 +1,7 @@
 """Journeys from OpenAPI files, and when an audit makes them."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -9,8 +10,8 @@ import yaml
 from chaos import cli
 from chaos.audit.copy.project import Project
 from chaos.commands.compose.options import Subject
-from chaos.journeys.from_specification import journeys_of
-from chaos.journeys.specification import Specification
+from loadgen.journey.generators.from_specification import journeys_of
+from loadgen.journey.generators.specification import Specification
 from tests.helpers.servers.shop import PASSWORD
 
 TEXT = {"type": "string"}
@@ -65,7 +66,7 @@ def test_a_pair_becomes_a_journey_that_proves_itself(tmp_path, shop, monkeypatch
         (
             {"email": TEXT | {"format": "email", "example": "a@b.c"}, "password": TEXT, "username": TEXT},
             ["email", "password", "username"],
-            {"email": "{value}@example.com", "password": "blackstart", "username": "{value}"},
+            {"email": "{value}@example.com", "password": "{random}", "username": "{value}"},
         ),
         (
             {
@@ -106,7 +107,7 @@ paths:
     ("order", "why"),
     [
         ({"properties": {"n": {"type": "integer"}}}, "no text field"),
-        ({"$ref": "other.yaml#/Order"}, "does not contain other.yaml"),
+        ({"$ref": "other.yaml#/Order"}, "other.yaml, which does not exist"),
         ({"$ref": "#/components/schemas/Order"}, "circle"),
         ({"required": ["a"], "properties": {"a": {"$ref": "#/components/schemas/Order"}}}, "12 levels"),
     ],
@@ -165,7 +166,7 @@ def test_a_path_takes_a_name_where_it_wants_one_and_a_variable_where_nothing_cre
     item = {"get": {"parameters": [{"name": "repo", "in": "path", "schema": TEXT}]}}
     (draft,) = drafts_of(tmp_path, {"paths": {"/{owner}/repos": {"post": created}, "/{owner}/repos/{repo}": item}}).made
     write = draft.document["write"]
-    assert (write["post"], write["capture"]) == ("/${APP_OWNER}/repos", {"id": {"json": "name"}})
+    assert (write["post"], write["capture"]) == ("/${APP_OWNER}/repos", {"id": {"json": "name", "pattern": "[^/]+$"}})
 
 
 def test_work_that_is_only_accepted_gets_time_to_appear(tmp_path):
@@ -173,3 +174,122 @@ def test_work_that_is_only_accepted_gets_time_to_appear(tmp_path):
     document["paths"]["/orders"]["post"] |= returning({"properties": {"id": TEXT}}, "202")
     (draft,) = drafts_of(tmp_path, document).made
     assert yaml.safe_load(draft.text())["read"]["within"] == "30s"
+
+
+def body_for(tmp_path, order):
+    (draft,) = drafts_of(tmp_path, shop_of(order)).made
+    return draft.document["write"]["json"]
+
+
+def object_with(**fields):
+    return {"type": "object", "properties": fields, "required": list(fields)}
+
+
+@pytest.mark.parametrize(
+    ("order", "body"),
+    [
+        (object_with(note=TEXT, slug=TEXT | {"pattern": "^[-a-z0-9]+$"}), {"note": "{value}", "slug": "{value}"}),
+        (
+            {"allOf": [object_with(kind={"type": "integer"}) | {"example": {"kind": 4}}, object_with(note=TEXT)]},
+            {"kind": 4, "note": "{value}"},
+        ),
+        (object_with(note=TEXT, due=TEXT | {"example": "2020-02-29"}), {"note": "{value}", "due": "2060-02-29"}),
+        ({}, {"note": "{value}"}),
+    ],
+)
+def test_a_body_that_the_application_can_take_twice(tmp_path, order, body):
+    assert body_for(tmp_path, order) == body
+
+
+def test_a_parent_that_lists_the_child_which_includes_it(tmp_path):
+    document = shop_of(object_with(note=TEXT) | {"oneOf": [{"$ref": "#/components/schemas/Gift"}]})
+    parts = [{"$ref": "#/components/schemas/Order"}, object_with(wrapped={"type": "boolean"})]
+    document["components"]["schemas"]["Gift"] = {"allOf": parts}
+    assert drafts_of(tmp_path, document).made[0].document["write"]["json"] == {"note": "{value}", "wrapped": False}
+
+
+def test_words_that_yaml_takes_for_booleans_stay_words(tmp_path):
+    order = object_with(note=TEXT, ON={"enum": ["OFF"]}, zip=TEXT | {"example": "ZIP"})
+    text = yaml.safe_dump(shop_of(order)).replace("'ON'", "on").replace("'OFF'", "off").replace("ZIP", "01234")
+    (draft,) = drafts_of(tmp_path, text).made
+    assert yaml.safe_load(draft.text())["write"]["json"] == {"note": "{value}", "on": "off", "zip": "01234"}
+
+
+def test_an_alias_bomb_as_a_type_is_never_spelled_out(tmp_path):
+    levels = "".join(f"x{level + 1}: &a{level + 1} [{f'*a{level}, ' * 9}]\n" for level in range(14))
+    text = yaml.safe_dump(shop_of(object_with(note=TEXT, size={"type": "BOMB"}))).replace("BOMB", "*a14")
+    assert len(drafts_of(tmp_path, f"x0: &a0 [x]\n{levels}{text}").made) == 1
+
+
+def test_an_account_gets_a_random_password_no_privilege_and_no_recommendation(tmp_path, capsys):
+    account = object_with(name=TEXT, admin={"type": "boolean", "example": True}, password=TEXT | {"example": "public"})
+    assert body_for(tmp_path, account) == {"name": "{value}", "admin": False, "password": "{random}"}
+    assert cli.run(["journey", str(tmp_path / "api.yaml"), f"--out={tmp_path}"]) == 0
+    said = capsys.readouterr().out
+    assert ("may create accounts" in said, "To try it" in said) == (True, False)
+
+
+def test_journeys_with_a_caution_come_last(tmp_path):
+    document = shop_of(object_with(note=TEXT))
+    orders = document["paths"]["/orders"]
+    document["paths"] |= {"/api-keys": orders, "/users/{user}/notes": orders, "/webhooks": orders}
+    cautions = [(draft.name, draft.caution) for draft in drafts_of(tmp_path, document).made]
+    assert cautions[:2] == [("/orders", ""), ("/users/notes", "")]
+    assert cautions[2:] == [("/api-keys", "it creates keys"), ("/webhooks", "it changes settings")]
+
+
+def test_every_operation_is_used_or_listed_and_a_bad_one_spoils_no_other(tmp_path):
+    document = shop_of(object_with(note=TEXT))
+    paths = document["paths"]
+    paths["/orders/{order_id}"] |= {"patch": {}, "parameters": None}
+    paths |= {"/orders/search": paths["/orders"], "/bad": {"post": {"parameters": [7]}}, "/logs": {"delete": {}}}
+    paths |= {"/notes": {"put": paths["/orders"]["post"]}, "/notes/{id}": {"get": {}}}
+    drafts = drafts_of(tmp_path, document)
+    assert [next(iter(draft.document["write"].items()))[0] for draft in drafts.made] == ["put", "post"]
+    assert list(drafts.left_out) == ["/bad"]
+    assert {reason.split()[0]: set(labels) for reason, labels in drafts.unpaired.items()} == {
+        "no": {"POST /session", "POST /bad"},
+        "reads": {"GET /orders/search", "POST /orders/search"},
+        "changes": {"PATCH /orders/{order_id}"},
+        "deletions": {"DELETE /logs"},
+    }
+
+
+def test_a_servers_variables_pages_from_zero_and_a_bare_id(tmp_path):
+    servers = [{"url": "{address}/{base}", "variables": {"address": {}, "base": {"default": "v2"}}}]
+    document = shop_of(object_with(note=TEXT), servers=servers)
+    orders = document["paths"]["/orders"]
+    orders["get"]["parameters"][0]["schema"] = {"minimum": 0}
+    orders["post"] |= returning(TEXT)
+    journey = drafts_of(tmp_path, document).made[0].document
+    assert journey["list"] == {"get": "/v2/orders", "query": {"page": "{page_index}"}, "items": "results"}
+    assert re.search(journey["write"]["capture"]["id"]["pattern"], '"a-7"\n')[0] == "a-7"
+
+
+@pytest.mark.parametrize(
+    ("ways", "headers", "query"),
+    [
+        (["cookie", "jwt"], {"Authorization": "Bearer ${APP_TOKEN}"}, None),
+        (["cookie"], {"Cookie": "sid=${APP_COOKIE}"}, None),
+        (["query"], {}, {"sid": "${APP_API_KEY}"}),
+    ],
+)
+def test_credentials_wherever_they_go(tmp_path, ways, headers, query):
+    document = shop_of(object_with(note=TEXT), security=[{way: []} for way in ways])
+    for place in ("cookie", "query"):
+        document["components"]["securitySchemes"][place] = {"type": "apiKey", "in": place, "name": "sid"}
+    journey = drafts_of(tmp_path, document).made[0].document
+    assert (journey["headers"], journey["read"].get("query")) == (headers, query)
+
+
+def test_files_are_read_only_from_below_its_own_directory(tmp_path):
+    (tmp_path / "api/types").mkdir(parents=True)
+    order = {"Order": object_with(note={"$ref": "#/Note"}, size={"$ref": "size.yaml"}), "Note": TEXT}
+    for path in ("api/types/order.yaml", "outside.yaml"):
+        (tmp_path / path).write_text(yaml.safe_dump(order))
+    (tmp_path / "api/types/size.yaml").write_text("type: integer")
+    (tmp_path / "api/link.yaml").symlink_to(tmp_path / "outside.yaml")
+    assert body_for(tmp_path / "api", {"$ref": "types/order.yaml#/Order"}) == {"note": "{value}", "size": 1}
+    for name in ("../outside.yaml", "link.yaml", "https://shop.invalid/order.yaml"):
+        drafts = drafts_of(tmp_path / "api", shop_of({"$ref": f"{name}#/Order"}))
+        assert "only files in or below its own directory" in drafts.left_out["POST /orders"]

@@ -7,14 +7,14 @@ import sys
 import msgspec
 import pytest
 
-from chaos.systems.external.file import OwnLoad
-from chaos.systems.external.journeys import LOCUST_SWEEP, declares_writes
-from chaos.systems.external.load import RECORDER
-from loadgen.custom.recorder import ORDERS_VARIABLE, Orders
+from chaos.systems.file import OwnLoad
+from chaos.systems.journeys import LOCUST_SWEEP, declares_writes
+from chaos.systems.load import RECORDER
 from loadgen.journey.driver import WRITES
 from loadgen.journey.visitor import writes_in
+from loadgen.recorder import ORDERS_VARIABLE, Orders
+from reports.checkers.application_writes import check, why_unproven
 from reports.checkers.evidence import History
-from reports.checkers.journey import check, why_unproven
 from reports.metrics import load_operations
 from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.shop import PASSWORD

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from blackstart.history import NEVER_NS, Call, Undecided
-from reports.checkers import journey as run_check
+from reports.checkers import application_writes as run_check
 from reports.checkers.evidence import History
 from reports.checkers.promises.strikes import Strike
 from reports.checkers.workloads.journey import check
@@ -96,6 +96,7 @@ def test_each_finding_has_its_request_its_time_and_its_fault():
         ("duplicated", "POST /orders", 0.07, "mute"),
     ]
     assert result.why.startswith("3 writes were lost (POST /orders, at 0.0 s, around 'cut'); 1 write was")
+    assert result.why.endswith("; a cache may hide further losses")
 
 
 def test_the_last_error_is_the_latest_whichever_value_it_is_of():

@@ -9,73 +9,14 @@ import pytest
 
 from blackstart.history import Model
 from chaos import cli
-from loadgen.custom.recorder import Orders
-from loadgen.journey import driver, file
 from loadgen.journey.answers import Answer
-from loadgen.journey.client import terms_of
-from loadgen.journey.read_back import ReadBack
 from loadgen.journey.site import Failed
-from loadgen.journey.visitor import Ledger, writes_in
-from reports.checkers import journey as checker
-from reports.checkers.evidence import History
+from loadgen.journey.visitor import ValueLog, writes_in
 from reports.checkers.workloads.runs import judge_run
 from reports.metrics import load_operations
-from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.shop import API, FORMS, PASSWORD
 
 LATEST = API.partition("read:")[0] + "read: {get: /api/latest}"
-
-
-class Day:
-    """The steps of a game day's load, in this process."""
-
-    def __init__(self, folder, shop, text):
-        self.folder = folder
-        loaded = file.parse(text, "shop.yaml", {"PASSWORD": PASSWORD})
-        journeys = {"shop.yaml": loaded.journey.model_dump(mode="json", by_alias=True, exclude_unset=True)}
-        orders = Orders(run=str(folder), nodes=[], host=shop.url, journeys=journeys, rate=100, users=3, settle_s=0.05)
-        self._path = folder / "load" / "orders.json"
-        self._path.parent.mkdir()
-        self._path.write_bytes(msgspec.json.encode(orders))
-        self.driver = driver.JourneyDriver(self._path, driver.Secrets(dict(loaded.variables)))
-        self.problem = self.driver.prove().problem
-        self._terms = terms_of("shop.yaml", loaded)
-        self._visitor = self.driver.visitor(driver.ledger_of(orders, "test"))
-        self._read_back = ReadBack()
-
-    def write(self, count=1, *, read=True):
-        assert not self.problem
-        for _ in range(count):
-            written = self._visitor.write(self._terms)
-            if read:
-                self.read(written)
-        return written
-
-    def read(self, written):
-        self._read_back.read(self._visitor, written)
-
-    def load_until(self, condition):
-        load = threading.Thread(target=self.driver.load)
-        load.start()
-        try:
-            wait_until(condition)
-        finally:
-            self.driver.stopping.set()
-            load.join()
-
-    def history(self):
-        return History.read(self.folder / "history")
-
-    def check(self):
-        self._path.with_name(driver.WRITES).write_bytes(msgspec.json.encode(writes_in(self.history().operations)))
-        driver.sweep(self._path, self.driver.visitor, patience_s=0.3)
-        self.result = checker.check(self.history(), [])
-        return self.result.result, {fate: count for fate, count in self.result.counts.items() if count}
-
-
-@pytest.fixture
-def begin(tmp_path, shop):
-    return lambda text=API: Day(tmp_path, shop, text)
 
 
 def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(begin, shop):
@@ -262,7 +203,7 @@ def test_all_readers_share_one_login_also_after_it_was_lost(begin, shop):
     written = day.write()
     shop.sessions.clear()
     for _ in range(5):
-        assert day.driver.visitor(Ledger(None)).read(written)
+        assert day.driver.visitor(ValueLog(None)).read(written)
     assert len(shop.sessions) == 1
 
 
@@ -440,3 +381,34 @@ def test_a_write_that_the_list_shows_but_cannot_count_is_not_lacking(begin, shop
     shop.store(day.write().value)
     day.write()
     assert day.check() == ("ok", {"not-listed": 1})
+
+
+@pytest.mark.parametrize("has_one_session", [False, True])
+def test_writers_share_the_readers_session_only_if_a_login_ends_the_others(begin, shop, has_one_session):
+    shop.has_one_session = has_one_session
+    day = begin()
+    logins = shop.logins
+    day.load_until(lambda: len(shop.orders) > 30)
+    assert (shop.logins == logins) == has_one_session
+    assert {operation.outcome for operation in load_operations(day.history().operations)} == {"ok"}
+    del shop.orders[5]
+    assert day.check() == ("failed", {"lost": 1})
+
+
+def test_pages_that_need_a_login_get_the_journeys(begin, shop):
+    day = begin(signed_in=["/api/all?key=x"])
+    shop.sessions.clear()
+    day.load_until(lambda: sum(path == "/api/all?key=x" for _, path, *_ in shop.requests) > 5)
+    requests = [operation for operation in load_operations(day.history().operations) if operation.key == "GET /api/all"]
+    assert {operation.outcome for operation in requests} == {"ok"}
+
+
+def test_a_step_of_the_setup_can_come_after_a_login(begin, shop):
+    day = begin(API + "setup: {post: /api/orders, json: {note: project}, signed-in: true}")
+    assert (day.problem, shop.orders[1]) == ("", "project")
+
+
+def test_an_item_that_the_list_shows_but_its_read_does_not_is_lost(begin, shop):
+    day = begin()
+    shop.cache[day.write(3).details["id"]] = "an empty attachment"
+    assert day.check() == ("failed", {"lost": 1})

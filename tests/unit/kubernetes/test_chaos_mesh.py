@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from chaos import cli
-from chaos.systems.external import file
+from chaos.systems import file
 
 PEERS = "target: {mode: all, selector: {labelSelectors: {app: db}}}"
 

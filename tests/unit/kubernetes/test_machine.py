@@ -19,8 +19,8 @@ from chaos.machines.agent.host import HostError
 from chaos.machines.registry import connect
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
-from chaos.systems.external.file import TargetFile
-from chaos.systems.external.health import TargetHealth, probe_target
+from chaos.systems.file import TargetFile
+from chaos.systems.health import TargetHealth, probe_target
 from tests.helpers.blackstart import wait_until
 
 SELECTOR = {"matchLabels": {"app": "web"}}

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from loadgen.aws_credentials import KeyChain, NoCredentials
+from loadgen.dynamodb.aws_credentials import KeyChain, NoCredentials
 from loadgen.fleet import Credentials
 
 
@@ -142,7 +142,7 @@ def test_credentials_that_expire_are_asked_for_each_time(monkeypatch: pytest.Mon
     session = SimpleNamespace(
         get_credentials=lambda: SimpleNamespace(get_frozen_credentials=frozen), get_config_variable=lambda name: None
     )
-    monkeypatch.setattr("loadgen.aws_credentials._session", lambda: session)
+    monkeypatch.setattr("loadgen.dynamodb.aws_credentials._session", lambda: session)
     keys = KeyChain(on_aws=True)
     assert [keys.credentials().session_token for _ in range(2)] == ["T1", "T2"]
     with pytest.raises(NoCredentials, match="the SSO session has expired"):

@@ -9,7 +9,7 @@ import zlib
 import pytest
 
 from loadgen.address import Address, Timeouts
-from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
+from loadgen.dynamodb.client import LoadClient, MaybeSent, NotSent, signers_for
 from tests.helpers.servers.load import scripted, standin
 from tests.helpers.servers.misbehaving import serving
 from tests.helpers.servers.ports import reserved_port

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from loadgen import seconds as load_loop
+from loadgen.dynamodb import seconds as load_loop
 from loadgen.stats import LoadSecond
 from reports.rundir.history import read_history
 from tests.helpers.blackstart import wait_until
@@ -49,7 +49,7 @@ def configure(run: Path, ports: list[int], **fields: Any) -> Path:
 
 
 def start(config: Path, *arguments: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-m", "loadgen.driver", "--config", str(config), *arguments]
+    command = [sys.executable, "-m", "loadgen.dynamodb.driver", "--config", str(config), *arguments]
     return subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True)
 
 
@@ -329,7 +329,7 @@ def test_a_driver_that_cannot_write_its_evidence_stops_and_says_so(tmp_path: Pat
     """What is not recorded must not be sent: here the history may not grow beyond 16 KiB."""
     with standin() as port:
         config = configure(tmp_path, [port], start_boot_s=boot_s(), stop_boot_s=boot_s() + 60, rate=1000)
-        limited = ["bash", "-c", 'ulimit -f 16; exec "$@"', "bash", sys.executable, "-m", "loadgen.driver"]
+        limited = ["bash", "-c", 'ulimit -f 16; exec "$@"', "bash", sys.executable, "-m", "loadgen.dynamodb.driver"]
         process = subprocess.Popen([*limited, "--config", str(config)], cwd=ROOT, stderr=subprocess.PIPE, text=True)
         assert finish(process, limit_s=20) == 4
     operations, problems = read_history(tmp_path / "history")
@@ -342,14 +342,14 @@ def test_a_driver_that_cannot_write_its_evidence_stops_and_says_so(tmp_path: Pat
 
 def test_a_defect_of_the_generator_is_reported_and_the_operation_stays_open(tmp_path: Path) -> None:
     planted = (
-        "import sys, loadgen.recording as s\n"
+        "import sys, loadgen.dynamodb.recording as s\n"
         "judge, calls = s.outcome_of, []\n"
         "def broken(*a):\n"
         "    calls.append(1)\n"
         "    if len(calls) == 20: raise KeyError('planted')\n"
         "    return judge(*a)\n"
         "s.outcome_of = broken\n"
-        "from loadgen.driver import main\n"
+        "from loadgen.dynamodb.driver import main\n"
         "sys.exit(main(['--config', sys.argv[1]]))\n"
     )
     with standin() as port:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from loadgen.endpoints import ERRORS_MAX, PENALTY_MAX_S, PENALTY_MIN_S, Endpoints
+from loadgen.dynamodb.endpoints import ERRORS_MAX, PENALTY_MAX_S, PENALTY_MIN_S, Endpoints
 
 URLS = ("http://a", "http://b", "http://c")
 

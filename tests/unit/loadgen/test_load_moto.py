@@ -11,10 +11,10 @@ from importlib.util import find_spec
 import pytest
 
 from loadgen.address import Address, Timeouts
-from loadgen.client import LoadClient, signers_for
-from loadgen.plan import PlannedOperation
-from loadgen.table import Admin, TableFailed, ensure_table
-from loadgen.translate import API, RecordedOutcome, body_of, outcome_of
+from loadgen.dynamodb.client import LoadClient, signers_for
+from loadgen.dynamodb.plan import PlannedOperation
+from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
+from loadgen.dynamodb.translate import API, RecordedOutcome, body_of, outcome_of
 from tests.helpers.places import ROOT
 from tests.helpers.servers.load import standin
 from tests.helpers.servers.ports import reserved_port

@@ -6,9 +6,9 @@ from collections import Counter
 
 import pytest
 
-from loadgen.plan import ABSENT, OperationStream, PlannedOperation, key_name, sweep
+from loadgen.dynamodb.plan import ABSENT, OperationStream, PlannedOperation, key_name, sweep
+from loadgen.dynamodb.transactions import decode_steps
 from loadgen.profiles import PROFILES, Profile, profile_named
-from loadgen.transactions import decode_steps
 from reports.rundir import history
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 
 from cluster.api import create_table, update_table
-from loadgen.plan import PlannedOperation
+from loadgen.dynamodb.plan import PlannedOperation
+from loadgen.dynamodb.schema import SORT, group_of, later_body, table_body
+from loadgen.dynamodb.translate import body_of
 from loadgen.profiles import profile_named
-from loadgen.schema import SORT, group_of, later_body, table_body
-from loadgen.translate import body_of
 
 INDEXED, MIXED = profile_named("indexed"), profile_named("mixed")
 VALUES = [f"load-a.{number}" for number in range(200)]

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.gameday.commands.load import _shown
-from loadgen.distributed import Merger
+from loadgen.dynamodb.distributed import Merger
+from loadgen.dynamodb.translate import RecordedOutcome
 from loadgen.stats import LoadSecond, OutcomeName, bucket_ms, bucket_of, percentile_ms
-from loadgen.translate import RecordedOutcome
 
 
 @given(st.integers(0, 10**11))

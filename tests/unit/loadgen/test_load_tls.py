@@ -12,8 +12,8 @@ import pytest
 
 from blackstart._shared.web.timing import Stopwatch
 from loadgen.address import Address, Timeouts
-from loadgen.client import LoadClient, MaybeSent, NotSent, signers_for
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.client import LoadClient, MaybeSent, NotSent, signers_for
+from loadgen.dynamodb.table import Admin, TableFailed
 from loadgen.transport import tls
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import scripted

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from cluster.api import transact_get_items, transact_write_items
-from loadgen.plan import OperationStream, PlannedOperation, sweep
+from loadgen.dynamodb.plan import OperationStream, PlannedOperation, sweep
+from loadgen.dynamodb.transactions import ACTIVE, FIRST_BALANCE, Bank, Lists, body_of, decode_steps, seen_of
+from loadgen.dynamodb.translate import body_of as request_of
+from loadgen.dynamodb.translate import outcome_of
 from loadgen.profiles import profile_named
-from loadgen.transactions import ACTIVE, FIRST_BALANCE, Bank, Lists, body_of, decode_steps, seen_of
-from loadgen.translate import body_of as request_of
-from loadgen.translate import outcome_of
 
 
 @pytest.mark.parametrize("name", ["bank", "list-append"])

@@ -7,9 +7,9 @@ from typing import Any, get_args
 
 import pytest
 
-from loadgen.plan import PlannedOperation
+from loadgen.dynamodb.plan import PlannedOperation
+from loadgen.dynamodb.translate import API, RecordedOutcome, body_of, filler, outcome_of
 from loadgen.profiles import OpName
-from loadgen.translate import API, RecordedOutcome, body_of, filler, outcome_of
 
 CONDITION = "com.amazonaws.dynamodb.v20120810#ConditionalCheckFailedException"
 KEY = "k0000001"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from loadgen.plan import ABSENT, PlannedOperation
-from loadgen.retries import Attempts
-from loadgen.translate import RecordedOutcome
+from loadgen.dynamodb.plan import ABSENT, PlannedOperation
+from loadgen.dynamodb.retries import Attempts
+from loadgen.dynamodb.translate import RecordedOutcome
 from reports.rundir.history import CONDITION_FAILED
 
 LOST = RecordedOutcome("unknown", 0, "ConnectionLost", None)

@@ -18,7 +18,7 @@ from cluster.sim.simulation import Simulation
         ("cluster/sim/loop.py", "simulator"),
         ("cluster/core/paxos/log.py", "replication"),
         ("cluster/core/keys.py", "requests"),
-        ("loadgen/plan.py", "load and its records"),
+        ("loadgen/dynamodb/plan.py", "load and its records"),
     ],
 )
 def test_a_library_counts_for_the_layer_that_called_it(path: str, layer: str) -> None:

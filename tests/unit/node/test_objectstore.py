@@ -12,9 +12,13 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from cluster.world import ObjectFailed
+from cluster.store.objects import Objects
+from cluster.world import ObjectFailed, ObjectStoreFull
+from tests.helpers.ext4 import volume
 from tests.helpers.servers.archive import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, ArchiveServer, serving
 from tests.helpers.servers.ports import reserved_port
+
+__all__ = ["volume"]
 
 pytestmark = pytest.mark.long
 
@@ -172,6 +176,31 @@ def test_a_disk_that_takes_no_more_fails_one_put_and_no_other(tmp_path: Path) ->
         assert {name: store.get_now(name) for name in store.list_now("a")} == {"a/kept": b"before", "a/after": b"after"}
     finally:
         server.kill()
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_full_disk_refuses_backups_before_log_and_serves_reads_and_removals(volume: Path) -> None:
+    data = BODY * 5
+
+    def fill(store: Any, name: str) -> int:
+        for number in range(200):
+            try:
+                asyncio.run(store.put(name.format(number), data))
+            except ObjectStoreFull:
+                return number
+        raise AssertionError("the disk is larger than it should be")
+
+    with serving(volume) as server:
+        store = server.client()
+        assert fill(store, "c/!copy-1/g/{}") > 80
+        assert fill(store, "c/t/g/{}.log") > 2
+        asyncio.run(store.put("c/t/g/1.manifest", b"small"))
+        assert store.get_now("c/!copy-1/g/0") == data
+        for name in store.list_now("c/!copy-1")[:10]:
+            asyncio.run(store.remove(name))
+        assert fill(store, "c/t/h/{}.log") >= 9
+        assert fill(Objects((volume / "directory").as_uri()), "{}") < 3
 
 
 def test_strangers_and_garbage_change_nothing(archive: ArchiveServer) -> None:

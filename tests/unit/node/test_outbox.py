@@ -127,6 +127,15 @@ def test_too_many_bytes_throttle_too() -> None:
     assert not outbox.full
 
 
+def test_deletes_go_on_for_a_while_when_too_many_bytes_throttle_other_writes() -> None:
+    outbox = leading()
+    written(outbox, 1, "2", size=HELD_BYTES_MAX)
+    assert outbox.throttles(b"an item")
+    assert not outbox.throttles(None)
+    written(outbox, 2, "2", size=HELD_BYTES_MAX)
+    assert outbox.throttles(None)
+
+
 def test_the_changes_of_one_write_are_never_parted_by_the_end_of_a_window() -> None:
     outbox = leading()
     written(outbox, 1, "1")

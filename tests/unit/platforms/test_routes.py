@@ -6,8 +6,8 @@ from contextlib import closing
 import pytest
 
 from loadgen.address import Address, Timeouts, proxy_for
-from loadgen.client import LoadClient, NotSent, signers_for
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.client import LoadClient, NotSent, signers_for
+from loadgen.dynamodb.table import Admin, TableFailed
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import deaf, scripted
 

@@ -1,12 +1,11 @@
 """The nodes' logs in the report."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from blackstart._shared.credentials import credentials_in, redacted
-from reports.render.logs import LINES_A_NODE, excerpts
+from reports.render.logs import LINES_A_NODE, excerpts, remarks, unusual
 from reports.rundir import CheckResult, FaultRecord, Verdict
+from reports.rundir.logs import LogLine, read_log_lines
 
 FAULT = FaultRecord(name="cut", kind="partition", injected_s=10.0, healed_s=30.0)
 LOST = CheckResult(name="durability", result="failed", findings=[{"what": "lost", "invoked_s": 20.0}])
@@ -15,9 +14,9 @@ LOST = CheckResult(name="durability", result="failed", findings=[{"what": "lost"
 def shown(directory, lines, checks=()):
     text = "".join(f"1970-01-01T02:00:{second:02}.123456789+01:00 {line}\n" for second, line in lines)
     (directory / "db.1.timed").write_text(text + "a line without a time\n")
-    evidence = SimpleNamespace(events=[{"t": 1.0, "wall": 3601.0}], run=SimpleNamespace(nodes=directory))
+    read = unusual(read_log_lines(directory, 3600.0), [], [FAULT])
     verdict = Verdict(verdict="failed", playbook="x", faults=[FAULT], checks=list(checks))
-    return {found.title: [(line.node, line.text) for line in found.lines] for found in excerpts(evidence, verdict)}
+    return {found.title: [(line.node, line.text) for line in found.lines] for found in excerpts(read, verdict)}
 
 
 def test_lines_are_shown_around_faults_and_violations_and_panics_wherever_they_are(tmp_path):
@@ -28,6 +27,32 @@ def test_lines_are_shown_around_faults_and_violations_and_panics_wherever_they_a
         "When 'cut' began, at 10.0 s": [("db.1", "lost a peer")],
         "When 'cut' ended, at 30.0 s": [("db.1", "rolling back")],
     }
+
+
+def test_what_a_node_logs_without_a_fault_too_is_left_out(tmp_path):
+    usual = [(second, f"connection {second} received") for second in range(2, 15)]
+    lines = [*usual, (3, "panic: early"), (11, "could not write block 7"), (12, "panic: early")]
+    assert shown(tmp_path, lines)["When 'cut' began, at 10.0 s"] == [
+        ("db.1", "could not write block 7"),
+        ("db.1", "panic: early"),
+    ]
+
+
+def test_a_start_before_the_load_does_not_make_a_restart_usual():
+    lines = [LogLine(1.0, "db", "starting up"), LogLine(31.0, "db", "starting up")]
+    assert unusual(lines, [{"t": 4.0, "phase": "steady-before"}], [FAULT]) == lines
+
+
+def test_the_timeline_prefers_trouble_near_its_moments_and_names_each_kind_once():
+    chatter = [LogLine(10.0, "db", f"setting {letter * 3} is on") for letter in "ghijklm"]
+    trouble = [LogLine(12.0, node, "ERROR: no space left") for node in ("db", "web", "worker")]
+    far_away = [LogLine(25.0, "db", "ERROR: unrelated"), LogLine(50.0, "db", "panic: late")]
+    chosen = remarks([*chatter, *trouble, *far_away], [10.0])
+    assert [(remark.source, remark.text) for remark in chosen[-2:]] == [
+        ("db and 2 more", "ERROR: no space left"),
+        ("db", "panic: late"),
+    ]
+    assert not any("unrelated" in remark.text for remark in chosen)
 
 
 def test_a_chatty_node_does_not_fill_the_page(tmp_path):

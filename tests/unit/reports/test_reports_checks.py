@@ -132,6 +132,11 @@ ELSEWHERE = (
     "restores",
     "dependencies",
     "fair_share",
+    "caches",
+    "admission",
+    "log_replicas",
+    "latency",
+    "checksums",
     "transactions",
     "indexes",
 )

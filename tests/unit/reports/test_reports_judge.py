@@ -328,8 +328,8 @@ def test_junit_survives_any_text() -> None:
 def test_the_page_needs_nothing_from_outside(tmp_path: Path) -> None:
     evidence = gather(make_run(tmp_path, Shape(rate=60)))
     page = render(evidence, judge(evidence))
-    assert not re.findall(r"""(?:src|href|action)\s*=|@import|url\((?!#)|\bfetch\(""", page)
-    assert page.count("<svg") == 1
+    assert not re.findall(r"""(?:src|action)\s*=|href\s*=(?!"#)|@import|url\((?!#)|\bfetch\(""", page)
+    assert set(re.findall(r'href="#(.*?)"', page)) <= set(re.findall(r'id="(.*?)"', page))
 
 
 def test_the_page_escapes_what_a_run_wrote(tmp_path: Path) -> None:

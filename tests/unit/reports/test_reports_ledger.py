@@ -34,8 +34,8 @@ def test_what_became_of_a_damage(entry: object, words: str, colour: str) -> None
 
 def test_times_count_from_the_damage() -> None:
     (row,) = rows([FOUND])
-    assert (row["found"], row["repaired"]) == ("6.5 s", "8.0 s")
-    assert rows([MISSED])[0]["found"] == "–"
+    assert (row.found, row.repaired) == ("6.5 s", "8.0 s")
+    assert rows([MISSED])[0].found == "–"
 
 
 def test_the_figure_shows_live_damage_to_its_end_and_escapes_what_it_says() -> None:
@@ -52,7 +52,7 @@ def test_verdict_and_report_carry_the_ledger(tmp_path: Path) -> None:
     verdict = conclude(run)
     assert [entry.found_by for entry in verdict.damage] == ["scrub"]
     page = run.report.read_text()
-    assert "Disk corruption and its detection" in page
+    assert "Faults damaged 1 place on disks, and the database found and repaired 1" in page
     assert "found by scrub" in page
     bad = conclude(make_run(tmp_path, Shape(rate=60, rot="missed", seed=2)))
     assert bad.verdict == "failed"

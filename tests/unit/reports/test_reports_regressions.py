@@ -129,7 +129,7 @@ def test_alarms_are_early_late_missed_or_false() -> None:
 def test_the_manual_has_the_margins() -> None:
     units = {"availability": "", "p50_ms": " ms", "p99_ms": " ms"} | dict.fromkeys(("detected", "writes"), " s")
     units |= dict.fromkeys(("copies", "whole"), " s")
-    page = (DOCS / "playbooks.md").read_text()
+    page = (DOCS / "reference/playbooks.md").read_text()
     for figure in FIGURES:
         least = f"{figure.least:.1f}{units[figure.key]}" if figure.key in units else f"{figure.least:g}"
         least = f"{figure.least:.2%}".replace("%", " %") if figure.good_share else least

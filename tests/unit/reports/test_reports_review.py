@@ -109,7 +109,7 @@ def test_an_election_belongs_to_the_fault_that_its_leader_was_under() -> None:
 def test_the_page_tells_of_a_mute_alarm_and_of_load_that_never_came_back(tmp_path: Path) -> None:
     evidence = gather(make_run(tmp_path, Shape(mute_alarm=True)))
     verdict = judge(evidence)
-    assert '"pill ok">recovered<' in render(evidence, verdict)
+    assert "The load recovered after" in render(evidence, verdict)
     evidence.load = [
         msgspec.structs.replace(one, answered_ns=one.intended_ns + S, key="<b>")
         if one.intended_ns - evidence.start_ns > HEAL * S
@@ -117,7 +117,7 @@ def test_the_page_tells_of_a_mute_alarm_and_of_load_that_never_came_back(tmp_pat
         for one in evidence.load
     ]
     page = render(evidence, verdict)
-    assert [text for text in (">stayed degraded<", ">missed<", "key &lt;b&gt; in") if text not in page] == []
+    assert [text for text in ("The load stayed degraded", ">missed<", "key &lt;b&gt; in") if text not in page] == []
 
 
 def test_a_run_of_the_first_release_has_its_chain_and_its_review(tmp_path: Path) -> None:
@@ -126,7 +126,7 @@ def test_a_run_of_the_first_release_has_its_chain_and_its_review(tmp_path: Path)
         archive.extractall(tmp_path)
     run = RunDir.open(next(tmp_path.iterdir()))
     evidence, verdict = gather(run), stored_verdict(run)
-    first, _ = pictures(verdict, evidence.plan, evidence.system)
+    first, _ = pictures(verdict, evidence.system)
     assert [column.cells[0].figure for column in first.columns] == [
         "0.9 s",
         "1.5 s",

@@ -10,7 +10,7 @@ import pytest
 
 from chaos.cli import run as blackstart
 from chaos.commands.trend import bars
-from reports.render.trend import ceiling
+from reports.render.charts import nice_ceiling as ceiling
 from tests.helpers.past_runs import Past, past_run
 
 

@@ -80,9 +80,9 @@ def test_failures_name_the_operation_and_the_reason(host: Host) -> None:
 
 
 def test_the_helper_survives_nonsense(tmp_path: Path) -> None:
-    answers = [hostops.answer(line) for line in (b"{", b"[]\n", b'{"op": "format_disk"}\n', b'{"op": "kill"}\n')]
+    answers = [hostops.answer(line) for line in (b"{", b"[]\n", b'{"op": "no_such_thing"}\n', b'{"op": "kill"}\n')]
     assert all(b'"error"' in answer and answer.endswith(b"\n") for answer in answers)
-    assert b"no operation 'format_disk'" in answers[2]
+    assert b"no operation 'no_such_thing'" in answers[2]
 
 
 def test_a_helper_that_dies_in_the_middle_is_reported(tmp_path: Path) -> None:
@@ -147,3 +147,12 @@ def test_damage_changes_only_what_still_stands_there(host: Host, tmp_path: Path)
     assert file.stat().st_size == 792
     with pytest.raises(HostError, match="is gone; nothing was damaged"):
         host.call("damage", places=[{**place(0, b"", b"x"), "path": str(tmp_path / "no")}])
+
+
+def test_a_cgroup_that_is_stuck_while_freezing_is_thawed_and_frozen_again(tmp_path, monkeypatch):
+    orders = []
+    monkeypatch.setattr(hostops, "FREEZE_AGAIN_S", 0.0)
+    monkeypatch.setattr(hostops, "set_frozen", lambda cgroup, frozen: orders.append(frozen))
+    monkeypatch.setattr(hostops, "is_frozen", lambda cgroup: len(orders) > 1)
+    hostops.freeze([str(tmp_path)])
+    assert orders == [True, False, True]

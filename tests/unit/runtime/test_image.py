@@ -26,7 +26,7 @@ def test_a_node_carries_what_a_node_needs_and_no_more() -> None:
         n for n in names if n.startswith(("code/cluster/runtime", "code/cluster/sim", "code/chaos", "code/tests"))
     ]
     assert not [n for n in names if "__pycache__" in n or n.startswith("code/loadgen")]
-    assert "code/loadgen/driver.py" in image.load_image().files
+    assert "code/loadgen/dynamodb/driver.py" in image.load_image().files
     assert {r.name for r in requirements("node")} >= {"msgspec", "httptools", "apsw"}
     assert not {r.name for r in requirements("node")} & {"docker", "locust", "pydantic"}
     assert "locust" in {r.name for r in requirements("load")}
@@ -36,8 +36,8 @@ def test_a_node_carries_what_a_node_needs_and_no_more() -> None:
     ("target", "program"),
     [
         (image.node_image, "cluster.real.launch, cluster.node.router.node"),
-        (image.load_image, "loadgen.driver"),
-        (image.load_image, "canaries.driver"),
+        (image.load_image, "loadgen.dynamodb.driver"),
+        (image.load_image, "canaries.dynamodb.driver"),
         (helper_image, "chaos.machines.agent.outpost"),
     ],
 )

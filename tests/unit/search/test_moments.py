@@ -1,14 +1,16 @@
 """Actions that wait for a moment, may be left out, or run a command."""
 
+from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
 
+from blackstart.change import Effect
 from blackstart.errors import PlatformError
 from blackstart.fault import Spec
 from blackstart.nodes import NOTHING, GroupView, NodeRef
 from chaos.engine.method import Method
-from chaos.engine.stop import StopRequest
+from chaos.engine.stop import Stopped, StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.view import View, WatchedGroup
 from chaos.nemesis.healing import heal_all
@@ -18,31 +20,31 @@ from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.playbook import parse
 from chaos.playbook.moments import Moment
-from chaos.systems.external.file import TargetRole
-from chaos.systems.external.health import TargetHealth
-from chaos.systems.external.moments import Moments
+from chaos.systems.file import TargetRole
+from chaos.systems.health import TargetHealth
+from chaos.systems.moments import Moments
 from cluster.gameday.simulated.clock import VirtualTime
 from cluster.sim.simulation import Simulation
 from reports.rundir.history import Acknowledgements, HistoryWriter
 from tests.helpers.platform.machines import PaperMachine, inject
-from tests.helpers.platform.smallest_system import Switches
+from tests.helpers.platform.smallest_system import Switch, Switches
 
 NODES = [NodeRef(name, "db", name, "") for name in "abc"]
 GROUP = GroupView("db", "db", ("a", "b", "c"), "a")
 TARGETS = {"a": "{select: node=a}", "b": "{select: node=b}", "leader": "{select: all, mode: leader-of(db)}"}
 
 
-def played(*actions, moment_at_s=None, zones=3):
+def played(*actions, moment_at_s=None, zones=3, **options):
     """Play power-offs with the given fields."""
     method = "".join(f"\n  - {{action: power-off, {action}}}" for action in actions)
     targets = ", ".join(f"{name}: {spec}" for name, spec in TARGETS.items() if f"targets: {name}" in method)
     budget = f"safety: {{budget: {{az: {zones}, quorum-loss: any}}}}"
     playbook = parse(f"title: x\ntargets: {{{targets}}}\n{budget}\nmethod:{method}", "x")
-    return play(playbook, moment_at_s)
+    return play(playbook, moment_at_s, **options)
 
 
-def play(playbook, moment_at_s):
-    """Play on virtual time, where ``a`` leads. Returns when each fault reached a state, and the notes."""
+def play(playbook, moment_at_s, leaders=lambda now_s: "a"):
+    """Play on virtual time. Returns when each fault reached a state, and the notes."""
     stop, states, notes = StopRequest(), {}, []
     clock = VirtualTime(Simulation(1), stop)
 
@@ -55,19 +57,45 @@ def play(playbook, moment_at_s):
     def watch_for(moment):
         return lambda: moment_at_s is not None and clock.now() >= moment_at_s
 
-    group = WatchedGroup(GROUP, True, 0, "")
-    watch = SimpleNamespace(view=View(frozenset("abc"), (group,)), roles={})
-    targets = Targets(NODES, watch, Switches(SimpleNamespace(off=[])), watch_for=watch_for)
+    class Watch:
+        roles = ()
+
+        @property
+        def view(self):
+            return View(frozenset("abc"), (WatchedGroup(GROUP._replace(leader=leaders(clock.now())), True, 0, ""),))
+
+    targets = Targets(NODES, Watch(), Switches(SimpleNamespace(off=[])), watch_for=watch_for)
     ledger = SimpleNamespace(standing=lambda: NOTHING)
     method = Method(playbook, make_plan(playbook, NODES, 1), targets, ledger, clock, emit, stop)
     method.preflight()
-    method.play(clock)
+    with suppress(Stopped):
+        method.play(clock)
+    method.heal_rest()
     return states, notes
 
 
 def test_a_fault_begins_at_its_moment_and_keeps_its_length():
     states, _ = played("name: x, targets: a, at: 1s, for: 2s, when: election", moment_at_s=4)
     assert (states["x", "injected"], states["x", "healed"]) == pytest.approx((4, 6), abs=0.11)
+
+
+@pytest.mark.parametrize(("successor", "healed_s"), [("b", 30), (None, 120)])
+def test_a_fault_lasts_until_another_node_leads(successor, healed_s):
+    def leaders(now_s):
+        return "a" if now_s < 2 else None if now_s < 30 else successor
+
+    states, _ = played("name: x, targets: leader, for: 2m, until: new-leader", leaders=leaders)
+    assert states["x", "healed"] == pytest.approx(healed_s, abs=0.6)
+
+
+def test_a_fault_that_has_failed_is_not_confirmed_by_its_revert(monkeypatch):
+    def inject(switch):
+        raise PlatformError("it was not frozen")
+
+    monkeypatch.setattr(Switch, "inject", inject)
+    monkeypatch.setattr(Switch, "heal", lambda switch: Effect("confirmed", "what was not synced is gone"))
+    states, _ = played("name: x, targets: a, for: 2s")
+    assert [state for _, state in states] == ["injecting", "failed", "healing", "healed"]
 
 
 def test_a_fault_whose_moment_does_not_come_is_left_out():

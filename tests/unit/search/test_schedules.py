@@ -19,8 +19,8 @@ from chaos.planning.timing import shifted
 from chaos.playbook import TargetSpec, parse
 from chaos.playbook.moments import Moment
 from chaos.search.schedules import Playbooks, schedule_of, without_idle_time
-from chaos.systems.external.exploring import Exploring
-from chaos.systems.external.file import OwnLoad
+from chaos.systems.exploring import Exploring
+from chaos.systems.file import OwnLoad
 
 NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)] + [NodeRef("web", "web", "web", "")]
 GROUP = GroupView("member", "member", ("m1", "m2", "m3"), None)
@@ -37,8 +37,8 @@ def drawn(seed, survives=KINDS, nodes=NODES, moments=MOMENTS, *, is_private=True
     return unroll(parse(playbooks(survives, is_private=is_private).random(), "x"), nodes, seed, space)
 
 
-def test_a_schedule_uses_a_few_of_the_survivable_kinds_and_all_come_up():
-    kinds = [{action.action for action in drawn(seed).method} for seed in range(60)]
+def test_a_burst_uses_a_few_of_the_survivable_kinds_and_all_come_up():
+    kinds = [{action.action for action in drawn(seed).method if action.at < 14} for seed in range(60)]
     assert {len(used) for used in kinds} == {1, 2, 3}
     assert set().union(*kinds) == {"crash", "pause", "partition", "restart", "latency"}
     assert drawn(7) == drawn(7) != drawn(8)
@@ -53,7 +53,7 @@ def test_faults_aim_at_roles_overlap_and_wait_for_moments():
         )
         moments.update(strike.action.when.event for strike in schedule if strike.action.when)
         overlaps += any(a.action.at + a.for_s > b.action.at for a, b in pairwise(schedule))
-        assert all(strike.action.at + strike.for_s <= 20.1 for strike in schedule)
+        assert all(strike.action.at % 16 + strike.for_s <= 12.1 for strike in schedule), "each burst has its rest"
     assert aims.keys() == {"leader-of(member)", "follower-of(member)", 1, 2, 4}
     assert moments.keys() == {"acknowledgement", "election", "recovery", None}
     assert overlaps > 30

@@ -11,46 +11,66 @@ import pytest
 from blackstart.claims import Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import GroupView, NodeRef
-from chaos.audit import gaps
-from chaos.audit.exploring import gaps_of_a_search
+from chaos.audit.planning import gaps
+from chaos.audit.planning.exploring import gaps_of_a_search
 from chaos.commands.repeat import verdict_on
 from chaos.planning.plan import make_plan
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.playbook import load
+from chaos.search.playbook_shrinker import substitutes_in
 from chaos.search.player import Play, Player
-from chaos.search.record import Record, read_record
+from chaos.search.record import Record, coverage_of, read_record
 from chaos.search.schedules import Playbooks, schedule_of
 from chaos.search.search import Search
-from chaos.search.shrinking import substitutes_in
-from chaos.systems.external.exploring import Exploring
-from chaos.systems.external.file import OwnLoad
+from chaos.search.violations import SHRINKING_S
+from chaos.systems.exploring import Exploring
+from chaos.systems.file import OwnLoad
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
 
 NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)]
 EXPLORING = Exploring(survives=["crash", "pause", "partition"])
 SPACE = FaultSpace(EXPLORING.survives, [GroupView("member", "member", ("m1", "m2", "m3"), None)])
+NUMBERS = itertools.count()
 SUBJECT = ExternalTarget("x", "etcd", None, None, None, 0, [], False, [], "", SPACE)
 
 
 class Pretender(Player):
     """``judge(schedule)`` gives a verdict's word, or the strike that loses a write."""
 
+    load = LoadSummary(operations=10, acknowledged_writes=3, failed=4, unknown=1)
+
     def __init__(self, directory, judge, *, starts_afresh=True):
         self.environment = SimpleNamespace(starts_afresh=starts_afresh)
         self.directory, self.judge = directory, judge
-        self.schedules = []
+        self.schedules, self.ages = [], []
+        self._is_used, self.age = False, 0
 
     def prepare(self, playbook, seed):
+        if self._is_used:
+            self._is_used, self.age = False, 0
         written, path = load(playbook)
         seed = written.seed if seed is None else seed
         unrolled = unroll(written, NODES, seed, SPACE)
-        return Prepared(unrolled, path, SUBJECT, path, seed, False, make_plan(unrolled, NODES, seed), (), {})
+        return Prepared(
+            unrolled,
+            path,
+            SUBJECT,
+            path,
+            seed,
+            False,
+            make_plan(unrolled, NODES, seed),
+            (),
+            {},
+            on_copy=self.environment.starts_afresh,
+        )
 
     def play(self, prepared):
         schedule = schedule_of(prepared.playbook)
         self.schedules.append(schedule)
+        self.ages.append(self.age)
+        self._is_used, self.age = True, self.age + 1
         outcome = self.judge(schedule)
         word = outcome if isinstance(outcome, str) else "failed"
         faults = []
@@ -62,18 +82,22 @@ class Pretender(Player):
             finding = {"what": "lost", "invoked_s": outcome.action.at + 0.5}
             checks = [CheckResult(name="durability", result="failed", findings=[finding])]
             claims = [Claim("durability", "refuted", f"a write was lost through {len(schedule)} faults", 1)]
-        evidence = {"faults": faults, "checks": checks, "claims": claims, "load": LoadSummary(operations=10)}
+        evidence = {"faults": faults, "checks": checks, "claims": claims, "load": self.load}
         ended = "aborted" if word == "aborted" else "completed"
         verdict = Verdict(verdict=word, playbook="x", why=[word], ended=ended, **evidence)
-        run = RunDir.create(self.directory, f"play-{len(self.schedules)}", prepared.seed)
+        run = RunDir.create(self.directory, f"play-{next(NUMBERS)}", prepared.seed)
         run.write_plan(Plan(playbook="x"))
         run.write_verdict(verdict)
         return Play(prepared, run, verdict)
 
 
+def after_the_tour(seed=1):
+    return Record(targets_digest="", seed=seed, toured=99, failovers_s={"member": 2.0})
+
+
 def search(directory, judge, record=None, seconds=60, **options):
     player = Pretender(directory, judge, **options)
-    record = record or Record(targets_digest="", seed=1)
+    record = record or after_the_tour()
     playbooks = Playbooks(EXPLORING, OwnLoad(client="etcd"), is_private=True)
     Search(player, playbooks, record, directory, lambda text: None).run(seconds, 10)
     record.conclude(["crash", "pause", "partition"], None)
@@ -93,7 +117,7 @@ def saved(record):
 
 @pytest.mark.parametrize("seed", [1, 100, 200])
 def test_a_violation_is_shrunk_to_its_cause_in_a_few_plays(tmp_path, seed):
-    record, player = search(tmp_path, a_long_cut_of_the_leader, Record(targets_digest="", seed=seed))
+    record, player = search(tmp_path, a_long_cut_of_the_leader, after_the_tour(seed))
     (strike,) = saved(record)
     assert a_long_cut_of_the_leader([strike]) == strike
     assert strike.action.at == 0
@@ -122,6 +146,22 @@ def test_one_fault_of_another_kind_takes_the_place_of_several(tmp_path):
     record, _ = search(tmp_path, judge)
     assert record.violation.first_faults > 1
     assert [strike.action.action for strike in saved(record)] == ["partition"]
+    (other,) = record.others
+    assert {action.action for action in load(other.playbook)[0].method} == {"crash", "pause"}
+    assert any("perhaps by another bug" in line for line in record.lines())
+
+
+def test_a_candidate_that_breaks_another_claim_is_reported_once(tmp_path, monkeypatch):
+    def violations(play):
+        return ["durability" if len(play.verdict.faults) > 1 else "recovery"]
+
+    monkeypatch.setattr(Play, "violations", property(violations))
+    monkeypatch.setattr("chaos.search.violations._why", lambda verdict, kind: f"{kind} does not hold")
+    record, _ = search(tmp_path, lambda schedule: schedule[0])
+    (other,) = record.others
+    assert (record.violation.kind, other.kind) == ("durability", "recovery")
+    assert load(other.playbook)[0].title == "recovery fails after 1 fault"
+    assert Path(other.run).is_dir()
 
 
 def test_a_power_cut_of_all_nodes_is_tried_in_place_of_several(tmp_path):
@@ -216,6 +256,119 @@ def test_interrupted_shrinking_goes_on(tmp_path):
         search(tmp_path, stopping_at(2, lambda schedule: schedule[0]))
     record, _ = search(tmp_path, lambda schedule: schedule[0], read_record(tmp_path))
     assert (record.drawn, len(saved(record)), record.violation.is_finished) == (1, 1, True)
+
+
+def test_a_search_measures_the_failover_then_makes_its_tour_and_then_draws_on_one_copy(tmp_path):
+    record, played = Record(targets_digest="", seed=1), []
+
+    def judge(schedule):
+        played.append((schedule, list(record.undrawn)))
+        return schedule[0] if record.toured and not record.undrawn else "passed"
+
+    _, player = search(tmp_path, judge, record)
+    (cut,), _ = played[0]
+    assert (cut.in_words(), record.failovers_s) == (
+        "partition of leader-of(member) until another node leads",
+        {"member": None},
+    )
+    assert "partition of follower of member" in played[1][1]
+    assert sum(len(schedule) for schedule, _ in played[1 : record.drawn - 1]) == record.toured == len(played[1][1]) + 1
+    assert player.ages == [*range(record.drawn), *[0] * (len(played) - record.drawn)]
+    assert record.violation.age == record.drawn - 1
+
+
+def test_a_search_of_an_earlier_release_goes_on(tmp_path):
+    coverage = {"schedules": 2, "faults": {"crash": {"member": 3}}, "operations": 900}
+    stored = {"schema": 1, "targets_digest": "", "seed": 5, "drawn": 2, "seconds": 80.0, "coverage": coverage}
+    (tmp_path / "search.json").write_text(json.dumps(stored))
+    assert "900 operations judged" in list(read_record(tmp_path).lines())[1]
+    record, _ = search(tmp_path, a_long_cut_of_the_leader, read_record(tmp_path))
+    assert (record.verdict, record.coverage.schedules) == ("failed", 3)
+
+
+def test_only_what_has_succeeded_is_evidence(tmp_path, monkeypatch):
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(3, lambda schedule: "passed"))
+    record = read_record(tmp_path)
+    record.conclude([], None)
+    assert "6 acknowledged writes and 4 answered reads" in record.why
+    monkeypatch.setattr(Pretender, "load", LoadSummary(operations=697, failed=697))
+    (tmp_path / "none").mkdir()
+    with pytest.raises(Deviation, match="proved nothing"):
+        search(tmp_path / "none", lambda schedule: "passed")
+
+
+@pytest.mark.parametrize(("delay_s", "moments"), [(0.3, {"election": 1}), (4.5, {})])
+def test_a_fault_that_begins_long_after_its_moment_is_not_counted_for_it(tmp_path, delay_s, moments):
+    player = Pretender(tmp_path, lambda schedule: "passed")
+    method = f"[{{name: x, action: crash, targets: all, at: {1 + delay_s}s, for: 1s, when: election}}]"
+    (tmp_path / "x.yaml").write_text(f"title: x\ntargets: {{all: {{select: all}}}}\nmethod: {method}")
+    play = player.play(player.prepare(str(tmp_path / "x.yaml"), 1))
+    play.run.events.write_text(json.dumps({"event": "note", "t": 1.0, "text": "", "moment_of": "x"}) + "\n")
+    assert coverage_of(play).moments == moments
+
+
+def test_a_violation_that_does_not_recur_is_kept_and_the_search_goes_on_near_it(tmp_path):
+    plays = itertools.count(1)
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(9, lambda schedule: schedule[0] if next(plays) == 3 else "passed"))
+    record = read_record(tmp_path)
+    record.conclude([], Stop("interrupted", "Ctrl-C"))
+    assert (record.verdict, record.violation.shrinking_plays, record.drawn) == ("failed", 3, 5)
+    assert "through 2 schedules, and not on a fresh one" in load(record.violation.playbook)[0].description
+    cause = saved(record)[0]
+    record, player = search(tmp_path, lambda schedule: schedule[0], record)
+    assert [strike.targets for strike in player.schedules[0]].count(cause.targets) > 1
+    assert (record.violation.recurs, [other.recurs for other in record.others]) == (True, [False])
+
+
+def test_the_two_faults_around_a_violation_are_tried_before_any_other(tmp_path):
+    def judge(schedule):
+        names = {strike.action.name for strike in schedule}
+        causes[:] = causes or schedule[:2]
+        return schedule[0] if {cause.action.name for cause in causes} <= names else "passed"
+
+    causes = []
+    record, player = search(tmp_path, judge)
+    assert record.violation.first_faults > 2
+    assert [len(schedule) for schedule in player.schedules[1:4]] == [1, record.violation.first_faults, 2]
+    assert len(saved(record)) == 2
+
+
+def test_shrinking_remembers_what_has_passed_and_repeats_what_proved_nothing(tmp_path):
+    def judge(schedule):
+        return schedule[0] if len(schedule) == first[0] else next(words)
+
+    def remembering(schedule):
+        first[:] = first or [len(schedule)]
+        played.append(schedule)
+        return judge(schedule)
+
+    first, played, words = [], [], itertools.chain(["invalid"], itertools.repeat("passed"))
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(7, remembering))
+    assert played[1] == played[2]
+    in_vain = [schedule for schedule in played if len(schedule) < first[0]]
+    _, player = search(tmp_path, judge, read_record(tmp_path))
+    assert not [schedule for schedule in player.schedules if schedule in in_vain]
+
+
+def test_a_violation_is_not_called_rare_if_its_replays_proved_nothing(tmp_path):
+    plays = itertools.count()
+    with pytest.raises(Deviation, match="no replay"):
+        search(tmp_path, lambda schedule: "invalid" if next(plays) else schedule[0])
+    record = read_record(tmp_path)
+    record.conclude([], Stop("aborted", "no replay"))
+    assert (record.verdict, record.violation.recurs, record.violation.is_finished) == ("failed", None, False)
+
+
+def test_shrinking_ends_at_its_time_limit(tmp_path):
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(2, lambda schedule: schedule[0]))
+    record = read_record(tmp_path)
+    record.violation.shrinking_s = SHRINKING_S
+    record, _ = search(tmp_path, lambda schedule: schedule[0], record)
+    assert (len(saved(record)), record.violation.is_finished) == (record.violation.first_faults, True)
 
 
 def test_a_play_that_proved_nothing_keeps_the_search_from_passing(tmp_path):

@@ -1,4 +1,4 @@
-"""``blackstart access`` and boto3 on an embedded cluster, with the policy of ``docs/access.md``."""
+"""``blackstart access`` and boto3 on an embedded cluster, with the policy of ``docs/database/access.md``."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_user_and_a_key_from_beginning_to_end(
         file.write_text(policy(allow("GetItem", Resource="arn:aws:dynamodb:us-east-1:*:table/orders")))
         assert run(["access", "put-policy", "ann", str(file), "--cluster", cluster.id, "--force"]) == 0
         assert "the region is local-1" in capsys.readouterr().err
-        file.write_text(re.findall(r"```json\n(.*?)```", (DOCS / "access.md").read_text(), re.DOTALL)[0])
+        file.write_text(re.findall(r"```json\n(.*?)```", (DOCS / "database/access.md").read_text(), re.DOTALL)[0])
         access("put-policy", "ann", str(file))
         made = json.loads(access("create-access-key", "ann", "--json"))
         session = boto3.Session(made["access_key"], made["secret_key"], region_name=cluster.region)

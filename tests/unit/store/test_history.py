@@ -9,6 +9,7 @@ from cluster.store.batch import HARD_STATE
 from cluster.store.history import History, read_manifest, retired_in
 from cluster.store.history_index import MANIFEST
 from cluster.store.memory import MemoryDisk
+from cluster.store.recovery import STATE_NAME, DamageKind
 from cluster.store.wal import Wal, _inline
 from cluster.world import DiskFailed
 from tests.helpers.stores import STORE, run
@@ -96,6 +97,27 @@ def test_retired_segments_are_read_after_a_restart_but_not_during_it():
         assert store.history.runs_before("g", 73)[0].first == 1
 
     run(main())
+
+
+def test_a_damaged_state_file_costs_no_vote_if_the_list_of_retired_segments_is_old():
+    async def case():
+        store = Store()
+        await store.write("g", 40)
+        await store.retire()
+        for _ in range(2):
+            await store.write("g", 40)
+            store.history.release("g", inf)
+            await store.retire()
+        await store.wal.mark()
+        state = bytearray(store.disk.log.read_small(STATE_NAME))
+        state[10] ^= 1
+        store.disk.log.write_small(STATE_NAME, bytes(state))
+        store.disk.crash()
+        store.open()
+        assert [damage.kind for damage in store.recovery.damage] == [DamageKind.STATE]
+        assert not any(map(store.recovery.quarantined, GROUPS))
+
+    run(case())
 
 
 def test_a_segment_goes_with_its_last_run():

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from loadgen.table import Admin
+from loadgen.dynamodb.table import Admin
 
 pytestmark = pytest.mark.slow
 SWEEP = ("pytest", "--blackstart-sweep")

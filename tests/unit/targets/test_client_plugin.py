@@ -14,10 +14,10 @@ import pytest
 from blackstart import Client, DidNotHappen, Invocation, Node, Replaced, WorkloadSettings
 from blackstart.client import BadClient
 from blackstart.workload import WRITES_A_KEY
-from loadgen.custom.driver import PluginDriver, final_reads
-from loadgen.custom.encoding import RegisterEncoding
-from loadgen.custom.plugin import HANGING_MAX, REFUSALS_MAX, ClientThread
-from loadgen.custom.recorder import Orders
+from loadgen.driver import PluginDriver, final_reads
+from loadgen.encoding import RegisterEncoding
+from loadgen.plugin import HANGING_MAX, REFUSALS_MAX, ClientThread, OpeningTime
+from loadgen.recorder import Orders
 from loadgen.workloads.register import Register
 from reports.checkers import durability, linearizability, transactions
 from reports.checkers.evidence import History
@@ -164,3 +164,17 @@ def test_operations_follow_the_leader(tmp_path, follows, readers):
     operations = History.read(tmp_path / "history").operations
     assert {operation.endpoint for operation in operations if operation.is_write} == {"m"}
     assert {operation.endpoint for operation in operations if not operation.is_write} == readers
+
+
+def test_opening_gets_a_multiple_of_what_it_usually_takes_and_at_least_an_operations_time():
+    opening, limits_s = OpeningTime(1.0), []
+    for took_s in (2.0, 0.01, 0.01):
+        limits_s.append(opening.limit_s())
+        opening.learn(took_s)
+    assert [*limits_s, opening.limit_s()] == pytest.approx([10, 6, 3.015, 1])
+
+
+def test_a_client_may_take_longer_to_open_than_an_operation_may():
+    kind, opening = type("It", (Client,), {"open": lambda *_: threading.Event().wait(0.05)}), OpeningTime(0.001)
+    connection = ClientThread(kind, Register(WorkloadSettings()), lambda: NODE, 0.001, None, opening)
+    assert connection.perform(PUT).outcome == "unknown", "it has opened, and has no write"

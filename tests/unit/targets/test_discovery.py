@@ -15,10 +15,10 @@ from blackstart.machine import MachineNode
 from chaos.machines.claims import GAME_DAY, Use
 from chaos.machines.record import TargetRecord
 from chaos.playbook import parse
-from chaos.systems.external import file
-from chaos.systems.external.discovery import PROJECT, SERVICE, containers
-from chaos.systems.external.locks import refuse_taken
-from chaos.systems.external.resolve import unjudgeable
+from chaos.systems import file
+from chaos.systems.discovery import PROJECT, SERVICE, containers
+from chaos.systems.locks import refuse_taken
+from chaos.systems.resolve import unjudgeable
 
 
 def container(name: str, labels: dict[str, str] | None = None, status: str = "running", **host: str) -> dict[str, Any]:

@@ -21,9 +21,9 @@ from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
-from chaos.systems.external import locks, resolve, system
-from chaos.systems.external.file import TargetRole
-from chaos.systems.external.health import TargetHealth
+from chaos.systems import locks, resolve, system
+from chaos.systems.file import TargetRole
+from chaos.systems.health import TargetHealth
 
 LOCUSTFILE = """
 from locust import HttpUser, constant, task
@@ -81,7 +81,7 @@ def test_the_newer_of_two_leaders_counts_and_a_restart_is_noticed() -> None:
     nodes.starts.update(a=0, b=2, c=2)
     for name in "abc":
         health.poll(name)
-    assert [it["text"] for it in told if "text" in it] == ["c has restarted by itself"]
+    assert [it["text"] for it in told if "text" in it] == ["c has restarted, but not by a fault"]
     assert health.missing() == ["a: it is not running"]
 
 

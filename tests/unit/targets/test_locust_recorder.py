@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from chaos.engine.load_window import LoadWindow
-from loadgen.custom import recorder
+from loadgen import recorder
 from reports.rundir.history import read_history
 
 LOCUSTFILE = """

@@ -10,8 +10,8 @@ import pytest
 from blackstart import Client, Node
 from canaries import through_client
 from loadgen.arrivals import Arrivals, LoadCurve, arrival_times
-from loadgen.custom.loop import Lane, Loop
-from loadgen.custom.recorder import Orders
+from loadgen.loop import Lane, Loop
+from loadgen.recorder import Orders
 from reports.rundir.clock import boot_s
 
 pytestmark = pytest.mark.timeout(60)

@@ -8,7 +8,7 @@ import blackstart
 from blackstart import Checker, Client, Invocation, Result
 from blackstart.machine import MachineNode
 from chaos import cli
-from loadgen.custom.plugin import has, invoke
+from loadgen.plugin import has, invoke
 from reports.conclude import unrepeatable
 from tests.helpers.places import DOCS
 from tests.helpers.platform import clients, machines

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from chaos.commands.show import promise_text
-from chaos.systems.external.file import TargetFile
-from chaos.systems.external.promises import history_checks, promises_of
+from chaos.systems.file import TargetFile
+from chaos.systems.promises import history_checks, promises_of
 from reports.checkers.evidence import History
 from reports.judge import gather, judge
 from reports.render.page import render
@@ -20,6 +20,7 @@ from reports.rundir.history import CONDITION_FAILED, UNTOLD
 from tests.helpers.report_synth import operation
 
 NODES = [NodeRef(name, name, name, "", "") for name in ("primary", "standby")]
+THROUGH_THE_LEADER = "roles: {primary: {leader: {tcp: 1}}}, load: {client: 'c.py:C', follow-leader: all}"
 
 
 def targets(text):
@@ -69,6 +70,8 @@ def test_a_file_without_promises_keeps_its_checks_and_promises_keep_its_digest()
         ("roles: {standby: {read-only: true}}, load: {client: 'c.py:C', workload: queue}", "every client of a queue"),
         ("roles: {primary: {read-only: true}, standby: {read-only: true}}", "all its nodes are read-only"),
         ("roles: {proxy: {consistency: eventual}}", "no client connects"),
+        ("consistency: none, load: {client: 'c.py:C', workload: bank}", "leaves nothing to check"),
+        (f"consistency: eventual, {THROUGH_THE_LEADER}", "can never pass"),
     ],
 )
 def test_a_promise_that_cannot_be_checked_is_refused(text, error):
@@ -247,3 +250,12 @@ def test_the_plan_shows_how_promises_were_understood():
     file = targets("durability: 1, roles: {standby: {read-only: true, consistency: eventual}}")
     expected = "linearizable on primary; eventual on standby (read-only); a fault may lose 1s of writes"
     assert promise_text(promises_of(file, NODES)) == expected
+
+
+@pytest.mark.parametrize(("final", "result"), [("new", "ok"), ("old", "failed")])
+def test_without_a_model_stale_reads_are_allowed_and_losses_are_not(judged, final, result):
+    operations = [at(1, "put", "old"), at(2, "put", "new"), at(3, "get", "old"), at(20, "final", final)]
+    _, verdict = judged(f"consistency: none, {THROUGH_THE_LEADER}", operations)
+    results = {check.name: check.result for check in verdict.checks if check.result != "skipped"}
+    assert results["durability"] == result
+    assert results.keys().isdisjoint({"consistency", "linearizability"})

@@ -11,7 +11,7 @@ from pydantic import ValidationError
 from blackstart.errors import FaultRefused
 from chaos.machines.docker import health
 from chaos.machines.docker.bystanders import refuse_shared_data
-from chaos.systems.external.file import TargetFile
+from chaos.systems.file import TargetFile
 
 CONTAINER = {
     "Id": "web",

@@ -10,8 +10,8 @@ from blackstart.machine import MachineNode
 from chaos.machines.agent.processes import Process
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import TargetRecord
-from chaos.systems.external.aftermath import recovered, still_failing
-from chaos.systems.external.health import TargetHealth
+from chaos.systems.aftermath import recovered, still_failing
+from chaos.systems.health import TargetHealth
 from tests.helpers.report_synth import operation
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}

@@ -2,9 +2,9 @@ from random import Random
 
 import pytest
 
-from loadgen.custom.driver import workload_of
-from loadgen.custom.recorder import Orders
-from loadgen.custom.share import WorkloadShare
+from loadgen.driver import workload_of
+from loadgen.recorder import Orders
+from loadgen.share import WorkloadShare
 from reports.rundir.records import Promises
 
 

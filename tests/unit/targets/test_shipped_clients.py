@@ -16,9 +16,9 @@ from botocore.exceptions import ClientError
 from etcd3gw.exceptions import Etcd3Exception
 
 from blackstart.client import BadClient, DidNotHappen, Invocation
-from chaos.audit.sockets import protocol_at
+from chaos.audit.discovery.sockets import protocol_at
 from loadgen.clients.base import PASSWORD_VARIABLE
-from loadgen.custom.plugin import load_client
+from loadgen.plugin import load_client
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import serving
 from tests.helpers.platform.clients import keeps_the_contract

@@ -14,12 +14,12 @@ from blackstart.client import BadClient
 from blackstart.errors import InputError
 from blackstart.history import Model
 from chaos import cli
-from loadgen import workloads
-from loadgen.custom import driver, loop
-from loadgen.custom.recorder import Orders
-from loadgen.workloads import BUILT_IN, playable, workload_named
+from loadgen import driver, loop
+from loadgen.recorder import Orders
 from reports.checkers.evidence import History
 from reports.checkers.registry import run_checks
+from reports.checkers.workloads import registry as workloads
+from reports.checkers.workloads.registry import BUILT_IN, playable, workload_named
 from reports.checkers.workloads.verdict import recognise_and_judge
 from reports.histories.files import read_file
 from reports.histories.runs import calls_of, events_of, export

@@ -5,17 +5,17 @@ from dataclasses import replace
 import pytest
 
 from blackstart.claims import Stop
-from chaos.audit import gaps
 from chaos.audit.data.files import File
 from chaos.audit.data.purposes import purpose_of
+from chaos.audit.judging.routes import Observation, Request
 from chaos.audit.model import Service, Store
-from chaos.audit.routes import Observation, Request
-from chaos.audit.series import RECREATE, Experiment
-from chaos.audit.turns import Turns
+from chaos.audit.planning import gaps
+from chaos.audit.planning.series import RECREATE, Experiment
+from chaos.audit.playing.scheduler import Turns
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Persistence, Usage
 from reports.audit import render
-from reports.audit.render import notes
+from reports.audit.notes import notes
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
 

@@ -39,6 +39,15 @@ def test_no_verdict_is_wrong_and_most_are_definite(first, judge):
     assert verdicts["passed"] + verdicts["failed"] >= 35, verdicts
 
 
+@pytest.mark.parametrize("flaw", ["", "loses", "drops"])
+def test_an_audit_of_updates_has_no_wrong_verdict_and_without_a_cache_a_definite_one(flaw):
+    for seed in range(20):
+        traits = replace(draw(seed), style="api", shape="update", background=False, reuses_ids=False, flaw=flaw)
+        verdict, sentence = on_a_copy(World(traits, seed))
+        right = "failed" if flaw else "passed"
+        assert verdict in ((right, "invalid") if traits.cache else (right,)), f"seed {seed}, {traits}: {sentence}"
+
+
 def test_a_canary_sees_duplicates_of_writes_that_were_not_acknowledged():
     assert verdict_on(1008, under_a_canary) == "failed"
 

@@ -4,7 +4,7 @@ import random
 from collections import Counter
 from dataclasses import dataclass, replace
 
-from chaos.audit.routes import Observation, Request
+from chaos.audit.judging.routes import Observation, Request
 from reports.audit.result import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audit_of
 from tests.helpers.in_process.verdicts import RANK

@@ -9,6 +9,9 @@ from chaos.alerts.promql import selectors_in
 from chaos.alerts.servers import Alert, Unreadable, refuse_unknown
 from chaos.alerts.watch import AlertWatch
 from chaos.audit.copy.paging import confined, server_in
+from chaos.audit.judging.routes import Observation
+from chaos.audit.planning.series import Experiment
+from chaos.audit.playing.alerting import add_grade
 from chaos.errors import FileProblems
 from chaos.planning.prepare import alarms_of, alerts_of, refuse_alerts
 from chaos.playbook.load import parse
@@ -16,7 +19,10 @@ from reports.alerts import expectations
 from reports.alerts.grading import review
 from reports.alerts.selector import selector_of
 from reports.alerts.timeline import Rule, watched_in
-from reports.rundir import FaultRecord
+from reports.audit.result import Audit
+from reports.render.alerts import grade_words
+from reports.run_claims import decided
+from reports.rundir import FaultRecord, Plan, Verdict
 
 RULE = {"name": "Down", "labels": {"severity": "page"}, "query": "errors > 0", "for_s": 300.0, "interval_s": 2.0}
 FAULT = FaultRecord(name="crash", kind="crash", injected_s=10.0, healed_s=30.0, effect="confirmed")
@@ -298,3 +304,45 @@ def test_the_servers_that_a_private_copy_keeps_from_paging(name, service, image,
 def test_a_confined_service_keeps_its_other_settings():
     settings = confined({"sysctls": ["net.core.somaxconn=9", "net.ipv4.ip_default_ttl=64"]})["sysctls"]
     assert settings == {"net.core.somaxconn": "9", "net.ipv4.ip_default_ttl": "1"}
+
+
+def paging(*events):
+    seen = [{"t": 0.0, "event": "alerts", "state": "begin", "rules": [RULE], "alertmanager": True, "pages": PAGES}]
+    return watched_in([*seen, *events, {"t": 60.0, "event": "alerts", "state": "end", "errors": {}, "series": {}}])
+
+
+PAGES = '{severity="page"}'
+INFO, PAGE = alert(17, "firing", severity="info"), alert(20, "firing", severity="page")
+
+
+@pytest.mark.parametrize(
+    ("seen", "requests", "grade", "word"),
+    [
+        (watched(INFO), OUTAGE, "alerted", "alerted"),
+        (paging(INFO), OUTAGE, "muted", "nobody was paged"),
+        (paging(INFO, PAGE), OUTAGE, "alerted", "paged"),
+        (paging(INFO, PAGE | {"state": "pending"}), OUTAGE, "pending", "only pending"),
+        (paging(INFO | {"state": "pending"}), OUTAGE, "missed", "harm without an alert"),
+        (paging(INFO), load(), "quiet", "no harm, no page"),
+    ],
+)
+def test_only_what_pages_counts_as_a_page(seen, requests, grade, word):
+    found = review(seen, [FAULT], requests, 0)
+    assert (found.faults[0].grade, grade_words(found.pages)[grade][1]) == (grade, word)
+
+
+def test_an_expected_alert_that_has_reached_nobody_has_not_behaved():
+    seen = paging(INFO)
+    expect = list(expectations.grade({"alarms": [{"name": "Down", "within": 20}]}, seen, [FAULT], "completed"))
+    draft = Verdict(verdict="invalid", faults=[FAULT], expect=expect, alerts=review(seen, [FAULT], OUTAGE, 0))
+    headline = decided(draft, Plan(playbook="day")).why[0]
+    assert "behaved as expected" not in headline
+    assert "Nobody was paged although there was harm in crash." in headline
+
+
+@pytest.mark.parametrize(("for_s", "limit_s", "is_finding"), [(300, 900, False), (3600, 900, True), (300, 60, True)])
+def test_a_required_alert_must_not_be_pending_for_too_long(for_s, limit_s, is_finding):
+    graded = review(watched(alert(14, "pending") | {"for_s": for_s}), [FAULT], OUTAGE, 0)
+    result = Audit(project="shop", alert_within_s=limit_s)
+    finding = add_grade(result, Experiment("crash", "db"), Observation(alerts=graded), is_required=True)
+    assert (finding is not None) == is_finding

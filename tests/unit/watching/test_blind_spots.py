@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from canaries.alarms import Rule, rules_for
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Rule, rules_for
 from canaries.config import Endpoint
 from canaries.dashboard.budgets import budget_row
+from canaries.history.series import Series
 from canaries.rules.applied import applied
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.rules.file import EXAMPLE, parse
-from canaries.series import Series
 from chaos import cli
 from chaos.commands.watching.rules import LocatedRules
 from tests.helpers.alarms.rig import canary_rig

@@ -6,8 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart._shared.documents.problems import DocumentError
-from canaries.alarms import alarms_for
-from canaries.availability import Sample, Windows
+from canaries.alarms.availability import Sample, Windows
+from canaries.alarms.evaluation import alarms_for
+from canaries.history.series import Series
 from canaries.metrics.cases import promtool_tests
 from canaries.metrics.export import exported
 from canaries.metrics.meter import Meter
@@ -15,7 +16,6 @@ from canaries.rules.applied import applied
 from canaries.rules.budget import SERIES, budgets, most_spent
 from canaries.rules.file import parse
 from canaries.rules.trial import tried
-from canaries.series import Series
 from tests.helpers.programs import needs
 from tests.unit.canaries.test_export import promtool
 

@@ -11,11 +11,13 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from canaries.catalog import read_catalog
 from canaries.dashboard import view
 from canaries.dashboard.source import Follower
-from canaries.incidents import read_failures, read_incidents
+from canaries.history.catalog import read_catalog
+from canaries.history.incidents import read_failures, read_incidents
 from canaries.monitor.silences import set_silence
+from canaries.notify.outbox import NEVER, Digests
+from canaries.notify.store import Store
 from canaries.sources.store import FILE, read_breakdown
 from canaries.watch.maintenance import PlannedPeriod
 from reports.rundir import read_events
@@ -57,6 +59,33 @@ def test_an_endpoint_that_is_added_during_an_outage_changes_nothing_else(monitor
     assert [entry.name for entry in read_catalog(monitor.records).endpoints] == ["a", "b", "c"]
     assert [bool(incident.cleared) for incident in read_incidents(monitor.records, "a")] == [True]
     assert len(read_failures(monitor.records, "a")) == 5
+
+
+def chat_messages(monitor, failing_by_step):
+    """What a chat gets, by the second, while the endpoints fail that are given for each ten seconds."""
+    chat = Digests(Store(), "chat", gather_s=12, remind_s=NEVER, muted=(), epoch_s=0)
+    begin, messages = monitor.now, {}
+    for failing in failing_by_step:
+        monitor.play(10, *failing)
+        for notice in monitor.latest:
+            chat.add(notice, monitor.now)
+        if notices := chat.take(monitor.now):
+            chat.told(notices, monitor.now)
+            messages[monitor.now - begin] = [f"{notice.endpoint} {notice.state}" for notice in notices]
+    return messages
+
+
+def test_a_chat_gets_one_message_for_an_outage_whose_alarms_change_far_apart(monitor):
+    monitor.write("a", "b", "c", interval=30, window=120)
+    monitor.start()
+    steps = [""] * 12 + ["a"] * 3 + ["ab"] * 45 + ["b"] * 3 + [""] * 60
+    assert list(chat_messages(monitor, steps).values()) == [["a fired", "b fired"], ["a cleared", "b cleared"]]
+
+
+def test_a_chat_does_not_wait_if_no_other_endpoint_fails(monitor):
+    monitor.write("a", "b", "c", interval=30, window=120)
+    monitor.start()
+    assert chat_messages(monitor, ["a"] * 12) == {60: ["a fired"]}
 
 
 def test_an_edit_does_not_delay_a_page(monitor):

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from canaries.alarms import Rule
-from canaries.availability import Window
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Rule
+from canaries.alarms.watchdog import CRASHED, SILENT, SOURCE_SILENT, Watchdog
 from canaries.config import GAME_DAY, Endpoint
 from canaries.fleet import CanaryFailed
-from canaries.overview import Overview
+from canaries.history.overview import Overview
 from canaries.sources.counts import Counts, Labels, SourceReading
-from canaries.watchdog import CRASHED, SILENT, SOURCE_SILENT, Watchdog
 from reports.canaries import WATCHDOGS
 from tests.helpers.alarms.rig import ONE, canary_rig
 

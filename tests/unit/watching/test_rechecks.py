@@ -8,12 +8,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from canaries import rechecks, writer
 from canaries.config import Endpoint
-from canaries.services import rechecks, writer
-from canaries.services.ledger import Write, opened
-from canaries.services.orders import Writing
-from canaries.services.probing import Failure, Recorder
-from canaries.services.store import Store
+from canaries.orders import Writing
+from canaries.probing import Failure, Recorder
+from canaries.store import Store
+from canaries.write_log import Write, opened
 from reports.phrases import moment
 
 BEGIN = 1_700_000_000.0
@@ -78,11 +78,11 @@ class World:
 
     def start(self, **orders):
         self.closing.close()
-        self.ledger = self.closing.enter_context(opened(self.path))
-        self.ledger._db.execute("PRAGMA synchronous=OFF")
-        orders = Writing(name="shop", host="", what="", ledger="", **{"ages_s": AGES_S} | orders)
+        self.write_log = self.closing.enter_context(opened(self.path))
+        self.write_log._db.execute("PRAGMA synchronous=OFF")
+        orders = Writing(name="shop", host="", what="", write_log="", **{"ages_s": AGES_S} | orders)
         recorder = Recorder(SimpleNamespace(append=self.lines.append))
-        parts = (Endpoint("shop", ""), self.service, self.ledger, recorder, threading.Event())
+        parts = (Endpoint("shop", ""), self.service, self.write_log, recorder, threading.Event())
         self.canary = writer.WritingCanary(orders, *parts, 3.0)
 
     def play(self, rounds, interval_s=1.0):
@@ -98,7 +98,7 @@ class World:
 
 @pytest.fixture
 def world(tmp_path, monkeypatch):
-    made = World(tmp_path / "ledger.sqlite", monkeypatch)
+    made = World(tmp_path / "write_log.sqlite", monkeypatch)
     made.start()
     yield made
     made.closing.close()
@@ -107,8 +107,8 @@ def world(tmp_path, monkeypatch):
 def test_a_sample_is_held_for_each_age_and_the_rest_is_deleted(world):
     world.play(3000, interval_s=60)
     held = len(world.service.rows)
-    assert held == len(world.ledger.writes()) <= 3 * writer.SAMPLE
-    assert 0.98 * 86400 < world.now - world.ledger.writes()[0].sent < 86400 + 60
+    assert held == len(world.write_log.writes()) <= 3 * writer.SAMPLE
+    assert 0.98 * 86400 < world.now - world.write_log.writes()[0].sent < 86400 + 60
     assert (world.said(), all(line.good for line in world.lines if not isinstance(line, dict))) == ([], True)
 
 
@@ -169,7 +169,7 @@ def test_an_outage_is_no_loss_and_nothing_is_left_behind(world, trouble):
     world.service.is_down, world.service.hides = False, lambda write: False
     world.play(200)
     assert not world.said()
-    assert len(world.service.rows) == len(world.ledger.writes()) <= 61
+    assert len(world.service.rows) == len(world.write_log.writes()) <= 61
 
 
 def test_old_data_that_comes_back_within_seconds_is_not_lost(world):
@@ -230,7 +230,7 @@ def test_a_clock_that_is_set_back_does_not_make_expired_data_young(world):
 
 def test_writes_of_a_user_who_is_gone_are_given_up_with_a_note(world):
     world.play(100)
-    for write in world.ledger.writes():
+    for write in world.write_log.writes():
         write.setup = {"token": "expired"}
     world.service.hides = lambda write: bool(write.setup)
     world.play(100)
@@ -271,17 +271,17 @@ def test_no_mix_of_outages_and_restarts_is_a_loss(world, seed):
     assert not world.said()
 
 
-def test_a_canary_whose_ledger_cannot_be_written_only_reads_and_still_sees_an_outage(world):
+def test_a_canary_whose_write_log_cannot_be_written_only_reads_and_still_sees_an_outage(world):
     world.play(100)
     rows = dict(world.service.rows)
-    world.ledger._db.execute("PRAGMA query_only=ON")
+    world.write_log._db.execute("PRAGMA query_only=ON")
     for is_down in (False, True, False):
         world.service.is_down = is_down
         world.lines.clear()
         world.play(30)
         assert {(probe.op, probe.good) for probe in world.lines} == {("read", not is_down)}
     assert world.service.rows == rows
-    world.ledger._db.execute("PRAGMA query_only=OFF")
+    world.write_log._db.execute("PRAGMA query_only=OFF")
     world.play(100)
     assert world.service.rows != rows
     assert world.said() == []

@@ -10,14 +10,14 @@ import yaml
 
 from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import Deviation, InputError
-from canaries.alarm_board import AlarmBoard
+from canaries.alarms.board import AlarmBoard
+from canaries.conditions import Conditions
 from canaries.monitor.writers import Writers
-from canaries.services.conditions import Conditions
-from canaries.services.ledger import DIRECTORY
-from canaries.services.page import PageCanary
-from canaries.services.probing import Recorder
-from canaries.services.writer import store_of
+from canaries.page import PageCanary
+from canaries.probing import Recorder
 from canaries.sources.counts import result_of
+from canaries.write_log import DIRECTORY
+from canaries.writer import store_of
 from chaos.commands.watching.request import wanted_by
 from reports.rundir import Probe
 from tests.helpers.blackstart import Blackstart
@@ -258,15 +258,15 @@ def notes(serve, watch, tmp_path):
 
 
 def hold_a_write(opened):
-    with opened() as (store, ledger):
+    with opened() as (store, write_log):
         write = store.new_write()
         store.write(write)
         write.acknowledged, write.ages_s = 1.0, [60.0]
-        ledger.save(write)
+        write_log.save(write)
 
 
 def test_a_deletion_without_effect_is_refused(notes, serve, monkeypatch):
-    monkeypatch.setattr("canaries.services.journey_store.GRACE_S", 0.0)
+    monkeypatch.setattr("canaries.journey_store.GRACE_S", 0.0)
     serve.server.deletes = False
     with pytest.raises(InputError, match="after its deletion"):
         notes()[0].prepare()
@@ -278,8 +278,8 @@ def test_the_writes_of_a_journey_that_has_changed_are_not_judged(notes, headers,
     writers.prepare()
     hold_a_write(opened)
     notes(headers)[0].prepare()
-    with opened() as (_, ledger):
-        assert [write.ages_s for write in ledger.writes()] == [ages_s]
+    with opened() as (_, write_log):
+        assert [write.ages_s for write in write_log.writes()] == [ages_s]
 
 
 def test_writes_are_not_forgotten_while_the_service_shows_none(notes, serve):
@@ -304,14 +304,14 @@ def test_each_further_loss_fires_again(notes, watch):
     assert states == [[], ["fired"], ["cleared", "fired"], ["cleared"]]
 
 
-def test_a_client_reuses_only_keys_that_it_is_done_with_and_shares_no_ledger(watch, tmp_path):
+def test_a_client_reuses_only_keys_that_it_is_done_with_and_shares_no_write_log(watch, tmp_path):
     (orders,) = watch({"client": "memory.py:Memory", "host": "nowhere"}).services
-    with store_of(orders, tmp_path / DIRECTORY, 5.0) as (store, ledger):
+    with store_of(orders, tmp_path / DIRECTORY, 5.0) as (store, write_log):
         first = store.new_write()
-        ledger.save(first)
+        write_log.save(first)
         store.write(first)
         assert store.new_write().key != first.key
-        ledger.remove(first)
+        write_log.remove(first)
         second = store.new_write()
         assert (second.key, store.holds(first), store.holds(second)) == (first.key, True, False)
         with pytest.raises(InputError, match="other canaries are writing"):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from canaries.series import select
+from canaries.history.series import select
 from canaries.sources.counts import LABELS_MAX, OTHERS, Counts, Labels, Requests, SourceReading, result_of, together
 from canaries.sources.store import FILE, Store, read_breakdown, read_newest
 

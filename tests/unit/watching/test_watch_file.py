@@ -10,10 +10,10 @@ import jsonschema
 import pytest
 import yaml
 
-from canaries.cost import monthly_usd
 from canaries.dashboard.banner import unwatched
 from canaries.dashboard.source import Follower
-from canaries.plan import ALL_OPERATIONS, STEPS
+from canaries.dynamodb.cost import monthly_usd
+from canaries.dynamodb.plan import ALL_OPERATIONS, STEPS
 from canaries.sources.store import read_newest
 from chaos.cli import run
 from chaos.commands.watching.request import wanted_by
@@ -170,5 +170,5 @@ def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd
     assert (cleared["id"], cleared["state"]) == (fired["id"], "cleared")
     assert "its endpoint or its rule has gone" in cleared["summary"]
     said = capfd.readouterr().err
-    assert len(list(tmp_path.glob("runs/*-canaries-*"))) == 1
+    assert len(list(tmp_path.glob("kept/*-canaries-*"))) == 1
     assert "no receiver gets a heartbeat" in said

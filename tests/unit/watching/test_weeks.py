@@ -13,20 +13,20 @@ from typing import Any
 
 import pytest
 
-from canaries.availability import Count, Window
+from canaries.alarms.availability import Count, Window
+from canaries.alarms.watchdog import SILENT
 from canaries.config import Endpoint, Probing
 from canaries.dashboard import view
 from canaries.dashboard.state import PageState
 from canaries.fleet import LOG_BYTES_MAX, CanaryFleet
+from canaries.history.overview import Overview
+from canaries.history.series import Series
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.loop import CanaryWatch
 from canaries.notify.bodies import summary
 from canaries.notify.episodes import Episodes
-from canaries.overview import Overview
-from canaries.series import Series
 from canaries.sources.counts import Requests
 from canaries.sources.store import FILE, read_breakdown, read_newest
-from canaries.watchdog import SILENT
 from loadgen.fleet import Credentials
 from reports.rundir import Plan, Probe, read_events
 
@@ -149,7 +149,7 @@ def test_a_week_of_sleep_is_no_data_and_an_unfinished_window_is_kept(rig: Rig) -
 @pytest.mark.slow
 def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     """The limits are smaller than the real ones, so that they are reached in a day."""
-    for name in ("canaries.series.BLOCKS_KEPT", "canaries.sources.store.BLOCKS_KEPT"):
+    for name in ("canaries.history.series.BLOCKS_KEPT", "canaries.sources.store.BLOCKS_KEPT"):
         monkeypatch.setattr(name, 50)
     monkeypatch.setattr("canaries.monitor.canary_run.EVENTS_BYTES", 2000)
     rig.watch.changes = type(rig.watch.changes)(maxlen=10)

@@ -25,11 +25,11 @@ from chaos.playbook.questions import Question
 from cluster.gameday.commands.cluster import up
 from cluster.gameday.supervisor import observers
 from cluster.runtime import bucket, embedded
-from loadgen import table
+from loadgen import urls
 from loadgen.address import Address, Timeouts
-from loadgen.client import LoadClient, MaybeSent, signers_for
-from loadgen.custom import urls
-from loadgen.custom.recorder import Orders
+from loadgen.dynamodb import table
+from loadgen.dynamodb.client import LoadClient, MaybeSent, signers_for
+from loadgen.recorder import Orders
 from tests.helpers.in_process.one_node import OneNode
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.misbehaving import BODY, WAYS, Way, serving

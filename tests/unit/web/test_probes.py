@@ -16,9 +16,9 @@ from chaos.engine.probes.asking import ProbeTarget, objection
 from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.probes import SteadyStateProbe
 from chaos.playbook.questions import Question
-from chaos.systems.external import health
-from loadgen.custom import urls
-from loadgen.custom.recorder import Orders
+from chaos.systems import health
+from loadgen import urls
+from loadgen.recorder import Orders
 from tests.helpers.blackstart import wait_until
 from tests.helpers.in_process.one_node import OneNode
 from tests.helpers.servers.misbehaving import DRIP_S, WAYS, Step, endless, serving, whole

@@ -31,6 +31,8 @@ WORKERS = 32
 
 @dataclass
 class PendingUndo:
+    """The undo steps of an active fault, and the time on the boot clock at which they are ``due``."""
+
     undo: Sequence[tuple[str, dict[str, Any]]]
     due: float
     attempts: int = 0

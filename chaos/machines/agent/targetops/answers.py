@@ -1,4 +1,7 @@
-"""The program that loses, delays or replaces a server's answers. Its queue fails open, like that of a slow link."""
+"""Drops, delays or replaces a server's responses, by intercepting its packets in a kernel queue (NFQUEUE).
+
+The queue fails open, like that of a slow link: without this program, packets pass.
+"""
 
 from __future__ import annotations
 

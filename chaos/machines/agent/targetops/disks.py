@@ -19,7 +19,7 @@ from chaos.machines.agent.targetops.inside import Process, enter, in_thread, lib
 
 T = TypeVar("T")
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LO_SIZELIMIT_AT = 0x4C04, 0x4C05, 232, 32
-MS_REMOUNT, MS_PRIVATE_TREE, CLONE_NEWNS = 32, 0x44000, 0x20000
+MS_REMOUNT, MS_SLAVE_TREE, CLONE_NEWNS = 32, 0x84000, 0x20000
 SYSTEM = {
     "/", "/boot", "/etc", "/home", "/opt", "/root", "/srv", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/docker",
     "/var/log", "/var/tmp",
@@ -82,12 +82,20 @@ def abort_disk(process: Process, path: str) -> None:
     in_thread(remount)
 
 
+def unshare_mounts() -> None:
+    """Give the calling thread a mount namespace of its own, whose new mounts nobody else sees.
+
+    It follows the host's unmounts. A private copy of a stopped container's volume would keep that disk busy.
+    """
+    libc("unshare", CLONE_NEWNS)
+    libc("mount", None, b"/", None, MS_SLAVE_TREE, None)
+
+
 def while_mounted(device: str, path: str, work: Callable[[], T]) -> T:
     """Call ``work`` in a thread that alone sees the device mounted at ``path``, so that no mount can be left behind."""
 
     def mounted() -> T:
-        libc("unshare", CLONE_NEWNS)
-        libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
+        unshare_mounts()
         libc("mount", device.encode(), path.encode(), b"ext4", 0, b"errors=remount-ro")
         try:
             return work()
@@ -186,3 +194,38 @@ def break_and_try_disk(process: Process, path: str, call: str, args: dict[str, A
         return write_and_sync(f"/proc/self/fd/{descriptor}")
     finally:
         os.close(descriptor)
+
+
+@op
+def grow_filler(path: str, left: int, at_most: int) -> None:
+    """Let a filler take the room beyond ``left`` bytes, unless that is more than ``at_most``.
+
+    One that somebody has deleted or emptied stays so.
+    """
+    try:
+        descriptor = os.open(path, os.O_WRONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
+    except FileNotFoundError:
+        return
+    try:
+        disk = os.fstatvfs(descriptor)  # before the size, so that what emptying the file frees is never taken
+        room = disk.f_bavail * disk.f_frsize - left
+        size = os.fstat(descriptor).st_size
+        if size and 0 < room <= at_most:
+            os.posix_fallocate(descriptor, size, room)
+    except OSError as error:
+        if error.errno != errno.ENOSPC:  # the node has taken some of it
+            raise
+    finally:
+        os.close(descriptor)
+
+
+@op
+def list_files(directory: str) -> dict[str, int]:
+    """The regular files at and below a directory, by their path below it, and their sizes."""
+    found = {}
+    for path, _, names in os.walk(directory):
+        for name in names:
+            file = os.path.join(path, name)
+            with contextlib.suppress(FileNotFoundError):
+                found[os.path.relpath(file, directory)] = os.lstat(file).st_size
+    return found

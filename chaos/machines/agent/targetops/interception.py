@@ -31,7 +31,7 @@ LINGER_S = 5.0
 
 
 class Treatment(NamedTuple):
-    """Which requests are chosen, and what happens to them."""
+    """The settings of a fault on requests: which of them are chosen, and what happens to them."""
 
     percent: float
     outcome: str
@@ -48,6 +48,8 @@ class Treatment(NamedTuple):
 
 
 class Wire(Protocol):
+    """The interface through which an interceptor releases or drops queued packets, and sends segments of its own."""
+
     def release(self, packet: int) -> None: ...
 
     def drop(self, packet: int) -> None: ...
@@ -56,7 +58,10 @@ class Wire(Protocol):
 
 
 class Connection:
-    """What is known of one connection. Its ``state`` is open, chosen, delayed, muted or replaced."""
+    """The tracked state of one intercepted TCP connection between a client and a fault's target.
+
+    Its ``state`` is open, chosen, delayed, muted or replaced.
+    """
 
     def __init__(self, first: Segment, skip: int) -> None:
         self.client, self.server = first.source, first.destination
@@ -75,7 +80,10 @@ class Connection:
 
 
 class Interceptor:
-    """Applies a treatment to the connections to ``ports``. With ``learns``, also to ports that are opened later."""
+    """Applies a fault on requests (a :class:`Treatment`) to the packets of a server's TCP connections to ``ports``.
+
+    With ``learns``, it also covers ports that are opened later.
+    """
 
     def __init__(
         self, treatment: Treatment, ports: Iterable[int], wire: Wire, rng: random.Random, *, learns: bool

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from chaos.machines.agent.hostops import CGROUPS, OPS, OpFailed, boot_clock, cgroup_pids, op, start_time
-from chaos.machines.agent.targetops.disks import CLONE_NEWNS, MS_PRIVATE_TREE, write_and_sync
+from chaos.machines.agent.targetops.disks import unshare_mounts, write_and_sync
 from chaos.machines.agent.targetops.inside import Process, family, libc, pid_of, status, wait_until
 
 
@@ -189,7 +189,6 @@ def with_devices(name: str, **args: Any) -> Any:
     """For ``apart``, in a container that has the host's processes but not its devices: carry out an operation with the
     devices that the host's first process may open."""
     join([1, start_time(1) or 0], "devices")
-    libc("unshare", CLONE_NEWNS)
-    libc("mount", None, b"/", None, MS_PRIVATE_TREE, None)
+    unshare_mounts()
     libc("mount", b"devtmpfs", b"/dev", b"devtmpfs", 0, None)
     return OPS[name](**args)

@@ -1,4 +1,6 @@
-"""A netem queue on each of a target's interfaces, for the packets whose priority is ``HANDLE:2``. Others bypass it.
+"""Adds and removes queues of netem, Linux's network emulator, on a fault target's network interfaces.
+
+Each interface gets one, for the packets whose priority is ``HANDLE:2``. Others bypass it.
 
 Only the kernel's default queueing discipline is ever replaced, because deleting ours restores that one.
 """

@@ -32,7 +32,10 @@ def begins_tls(data: bytes) -> bool:
 
 
 class TlsHandshake:
-    """Follows what a client sends until it is data. In TLS 1.3 its last handshake message looks like data, too."""
+    """Follows a client's TLS records to tell when its handshake is over and its application data begins.
+
+    In TLS 1.3 its last handshake message looks like data, too.
+    """
 
     def __init__(self) -> None:
         self._previous = 0

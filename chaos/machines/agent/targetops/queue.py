@@ -1,4 +1,6 @@
-"""A slow link, without netem: the kernel queues what the victim sends, and a program says when each packet may go.
+"""Delays and rate-limits a fault target's outgoing packets without netem, Linux's network emulator.
+
+The kernel queues what the target sends, and a program says when each packet may go.
 
 The packets stay in the kernel (NFQUEUE); the program sees their numbers and lengths. The queue fails open: without the
 program, packets pass. No queueing discipline is replaced, so none has to be put back.
@@ -36,7 +38,7 @@ BACKLOG_MAX_S = 0.5
 
 
 class ShapedLink:
-    """When packets leave a link with a delay and a rate. They keep their order, as on a wire. Pure."""
+    """Computes when packets leave a link with a delay and a rate. They keep their order, as on a wire. Pure."""
 
     def __init__(self, delay_s: float, jitter_s: float, bytes_per_s: float, rng: random.Random) -> None:
         self._delay_s = delay_s
@@ -56,6 +58,8 @@ class ShapedLink:
 
 
 class QueuedPacket(NamedTuple):
+    """A packet that waits in a queue of the kernel, with its first bytes."""
+
     id: int
     length: int
     is_incoming: bool

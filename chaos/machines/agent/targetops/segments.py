@@ -16,6 +16,8 @@ Endpoint = tuple[bytes, int]
 
 
 class Segment(NamedTuple):
+    """A TCP segment, read from an IPv4 packet or to be sent in one."""
+
     source: Endpoint
     destination: Endpoint
     sequence: int

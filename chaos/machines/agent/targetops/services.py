@@ -1,4 +1,7 @@
-"""A service on a host: ``{"unit": name}`` of systemd, or ``{"pidfile": path, "start": command}``."""
+"""Finds, stops and starts a service on a Linux host, and checks its disk, for the faults that target it.
+
+A service is given as ``{"unit": name}`` of systemd, or as ``{"pidfile": path, "start": command}``.
+"""
 
 from __future__ import annotations
 

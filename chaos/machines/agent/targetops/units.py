@@ -1,4 +1,7 @@
-"""systemd units. systemd restarts their processes and owns their control groups, so faults must go through it."""
+"""Stops, crashes and limits the resources of systemd units, for the faults that target them.
+
+systemd restarts their processes and owns their control groups, so faults must go through it.
+"""
 
 from __future__ import annotations
 

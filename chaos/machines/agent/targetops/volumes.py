@@ -1,4 +1,7 @@
-"""Volumes for a private copy of a Compose project. Their files belong to any user, so this needs privilege."""
+"""Creates, copies and removes the data volumes of a private copy of a Compose project.
+
+Their files belong to any user, so this needs privilege.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,8 @@ from chaos.machines.agent.targetops.inside import libc
 CODE = ("__pycache__", "node_modules", "site-packages", ".git")
 SQLITE = b"SQLite format 3\0"
 BLKFLSBUF = 0x1261
+BYTES_AN_INODE = 16384
+"""mkfs.ext4 gives a file system one inode for so many bytes."""
 
 
 def entries(
@@ -94,6 +99,9 @@ def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0) 
 @op
 def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: float = 0.0) -> str:
     """Make a file system that is empty, or a copy of ``source``; return its loop device."""
+    files = sum(1 for _ in entries(source)) if source else 0
+    if files * BYTES_AN_INODE > size // 2:  # the copy would take most of the inodes, or more than there are
+        size += files * BYTES_AN_INODE
     device: str = make_disks([{"image": image, "size": size, "owner": [0, 0]}])[image]
     path = os.path.dirname(image)
 
@@ -111,15 +119,20 @@ def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: f
 def copy_image(source: str, target: str, device: str, timeout_s: float = 0.0) -> None:
     """Copy a disk's image with its holes, once the loop device over one of the two is unmounted."""
     wait_unmounted([device])
-    with open(source, "rb") as original, open(target, "wb") as copy, open(device, "rb") as disk:
-        copy.truncate(os.fstat(original.fileno()).st_size)
-        for offset, end in _extents(original.fileno()):
-            while offset < end:
-                offset += os.copy_file_range(original.fileno(), copy.fileno(), end - offset, offset, offset)
+    copy_sparse(source, target)
+    with open(device, "rb") as disk:
         fcntl.ioctl(disk, BLKFLSBUF)  # the kernel may have cached blocks of the device
 
 
-def _extents(descriptor: int) -> Iterator[tuple[int, int]]:
+def copy_sparse(source: str, target: str) -> None:
+    with open(source, "rb") as original, open(target, "wb") as copy:
+        copy.truncate(os.fstat(original.fileno()).st_size)
+        for offset, end in extents(original.fileno()):
+            while offset < end:
+                offset += os.copy_file_range(original.fileno(), copy.fileno(), end - offset, offset, offset)
+
+
+def extents(descriptor: int) -> Iterator[tuple[int, int]]:
     """The start and the end of each part of a file that is no hole."""
     end = 0
     while True:

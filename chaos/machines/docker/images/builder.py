@@ -1,4 +1,4 @@
-"""Builds images, which are found by the hash of what is in them.
+"""Builds the Docker images of Blackstart's own programs, tagged and found again by the hash of their contents.
 
 A build needs a base with Python. ``python:3.11-slim-bookworm`` is used where it is present or can be pulled
 (``BLACKSTART_BASE`` names another); where it cannot, :mod:`.local_base` makes one of this machine's own Python.
@@ -32,7 +32,7 @@ Progress = Callable[[str, int, int], None]
 
 
 class Image(NamedTuple):
-    """What an image is made of."""
+    """The inputs of an image's build: its base, its files and its build arguments."""
 
     base: local_base.Base
     """Its name, which is also its stage in the ``Dockerfile``, and what it needs of this machine's Python."""
@@ -43,7 +43,7 @@ class Image(NamedTuple):
 
 
 class Images:
-    """The images of this checkout on one engine. ``api`` is a low-level docker client."""
+    """Finds or builds this checkout's Docker images on one engine. ``api`` is a low-level docker client."""
 
     def __init__(self, api: Any, progress: Progress | None = None) -> None:
         self.api = api

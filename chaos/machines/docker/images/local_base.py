@@ -64,7 +64,7 @@ LOADED_AT_RUN_TIME = ("libgcc_s.so.1",)
 
 
 class Base(NamedTuple):
-    """What a base image holds besides Python."""
+    """The specification of a base image: the distributions and programs that it holds besides Python."""
 
     name: str
     required: tuple[Requirement, ...] = ()

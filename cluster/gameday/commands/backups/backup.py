@@ -12,6 +12,7 @@ from blackstart.errors import InputError, PlatformError
 from chaos.commands.options import AsJson, ClusterOption, ForceOption
 from cluster.api.backups import PROGRESS
 from cluster.core.backups.records import DAYS_MAX
+from cluster.core.backups.tasks import NO_ROOM
 from cluster.gameday.commands.backups.client import ApiClient, Json, RegionOption, TableName, id_of, tell, when
 from cluster.gameday.commands.ownership import attach_to_change, chosen
 from cluster.runtime import attach
@@ -29,9 +30,9 @@ def _available(api: ApiClient, table: str, arn: str) -> Json:
         BackupArn=arn,
     )
     if PROGRESS in shown:
-        raise PlatformError(
-            f"the backup failed: {shown[PROGRESS]['Problem']}", hint="blackstart scrub checks the archive."
-        )
+        problem = shown[PROGRESS]["Problem"]
+        hint = "blackstart backup list shows them." if problem == NO_ROOM else "blackstart scrub checks the archive."
+        raise PlatformError(f"the backup failed: {problem}", hint=hint)
     return shown
 
 

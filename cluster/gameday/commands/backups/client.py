@@ -16,7 +16,7 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.progress import working
 from cluster.api.backups import PROGRESS
 from cluster.runtime.base import Cluster
-from loadgen.table import Admin, TableFailed
+from loadgen.dynamodb.table import Admin, TableFailed
 
 Json = dict[str, Any]
 TableName = Annotated[str, typer.Argument(metavar="TABLE", help="The table's name.")]

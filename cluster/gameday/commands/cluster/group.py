@@ -13,7 +13,7 @@ from chaos.commands.terminal import console, results
 from chaos.machines import claims, state_dir
 from cluster import runtime as runtimes
 from cluster.gameday.commands import ownership
-from cluster.gameday.commands.cluster import deploy, drains, formats, grow, recover, status, up
+from cluster.gameday.commands.cluster import deploy, disks, drains, formats, grow, recover, status, up
 from cluster.gameday.commands.ownership import ClusterId
 from cluster.gameday.supervisor.process import end_keeper
 
@@ -82,5 +82,6 @@ app.command()(formats.activate)
 app.command()(grow.grow)
 app.command()(drains.drain)
 app.command()(drains.undrain)
+app.command()(disks.replace_disk)
 app.command()(recover.recover)
 app.command()(down)

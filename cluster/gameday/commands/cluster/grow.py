@@ -72,6 +72,11 @@ def parse(text: str) -> tuple[int, str]:
     """Parse ``--add`` into a node count and a rack or zone (empty for every zone). Raises :class:`InputError`."""
     terms = [term.partition("=") for term in text.replace(" ", "").split(",")]
     given = {name: value for name, _, value in terms}
+    if "archive" in given:
+        raise InputError(
+            f"--add {text}: the archive of a running cluster cannot grow",
+            hint="Deleting backups makes room. For a new cluster, the topology's disks.archive sets the size.",
+        )
     if others := [name for name in given if name in ROLES and name != "storage"]:
         raise InputError(
             f"--add {text}: only storage nodes can be added",

@@ -18,6 +18,8 @@ from chaos.commands.options import AsJson, ClusterOption
 from chaos.commands.terminal import NO_EDGE, results
 from chaos.machines.agent.host import HostError
 from cluster import runtime
+from cluster.core.archive import SEGMENT_BYTES
+from cluster.core.backups import room
 from cluster.core.keys import HASH_BYTES
 from cluster.gameday.commands import ownership
 from cluster.gameday.commands.cluster import deploy, formats
@@ -33,10 +35,9 @@ CALL_TIMEOUT_S = 2.0
 WORKERS = 12
 LOW_SPACE = 0.1
 """The free share of the archive's disk below which the status warns."""
-MAKING_ROOM = (
-    "Its disk cannot grow: a larger one (disks.archive) needs a new cluster. "
-    "Deleting backups makes room soon, and deleting a table after 26 hours."
-)
+REFUSED = "backups, exports and imports fail"
+MAKING_ROOM = "'blackstart backup delete' makes room at once, and deleting a table does after 26 hours."
+LARGER_DISK = "Its disk cannot grow: a larger one (disks.archive) needs a new cluster."
 
 FIGURES = (
     "uptime_s",
@@ -52,12 +53,15 @@ FIGURES = (
     "archive_trouble",
     "archive_failing",
     "disk_trouble",
+    "refusing_writes",
     "disk_free_bytes",
     "disk_bytes",
     "usage",
     "verified",
 )
 """The fields of a node's status that ``cluster status --json`` includes."""
+
+TROUBLES = ("disk_trouble", "refusing_writes", "archive_trouble")
 
 COLUMNS = ("zone", "rack", "node", "address", "state", "up", "memory", "groups", "leads", "usage")
 LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
@@ -77,7 +81,7 @@ def status(cluster: ClusterId = None, option: ClusterOption = None, as_json: AsJ
     rows = [{**row, "drained": row["name"] in drained} for row in rows]
     if made.topology.regions:
         rows = [{**row, "region": made.topology.region_of(row["az"])} for row in rows]
-    failing = any(not row["answers"] or row.get("disk_trouble") or row.get("archive_trouble") for row in rows)
+    failing = any(not row["answers"] or any(map(row.get, TROUBLES)) for row in rows)
     deployed, releases = deploy.in_status(made)
     if as_json:
         told = {
@@ -173,16 +177,30 @@ def show_status(
         out.print(who_leads([row for row in rows if regions[row["az"]] == region], parts), highlight=False)
     if any(row.get("awaits_recovery") for row in rows):
         out.print(f"the control plane has lost its disks: blackstart cluster recover {made.id}", soft_wrap=True)
+    for why in sorted({row["refusing_writes"] for row in rows if row.get("refusing_writes")}):
+        out.print(why, style="yellow", markup=False, highlight=False, soft_wrap=True)
     for row in rows:
         if row.get("disk_trouble"):
             out.print(f"{row['name']} is out of service until its disk works: {row['disk_trouble']}", markup=False)
         elif not row["answers"] and row["role"] == "archive":
             text = f"the archive does not answer ({row['problem']}). New writes cannot be backed up or recovered yet."
             out.print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
-        elif (size := row.get("disk_bytes")) and row["role"] == "archive" and row["disk_free_bytes"] < size * LOW_SPACE:
-            free = f"{row['disk_free_bytes'] >> 20:,} of {size >> 20:,} MiB"
-            out.print(f"the archive has only {free} free. {MAKING_ROOM}", style="yellow", highlight=False)
     warn_of_archive(out, rows)
+    if warning := lack_of_archive_room(rows):
+        out.print(warning, style="yellow", markup=False, highlight=False, soft_wrap=True)
+
+
+def lack_of_archive_room(rows: Sequence[Mapping[str, Any]]) -> str:
+    """Say that the archive is full or nearly so, and what to do; empty while it has room."""
+    is_full = any(room.means_full(row.get("archive_trouble") or "") for row in rows)
+    nodes = [row for row in rows if row.get("disk_bytes") and row["role"] == "archive"]
+    if not nodes:  # a bucket elsewhere, or an archive in memory
+        return f"the archive is full: {REFUSED}. {MAKING_ROOM}" if is_full else ""
+    free, size = min((node["disk_free_bytes"], node["disk_bytes"]) for node in nodes)
+    left = f"the archive has only {free >> 20:,} of {size >> 20:,} MiB free"
+    if is_full or free <= room.log_reserve(size) + SEGMENT_BYTES:
+        return f"{left}, and is full: {REFUSED}. {MAKING_ROOM} {LARGER_DISK}"
+    return f"{left}. {MAKING_ROOM} {LARGER_DISK}" if free < size * LOW_SPACE else ""
 
 
 def warn_of_archive(out: Console, statuses: Iterable[Mapping[str, Any]]) -> None:

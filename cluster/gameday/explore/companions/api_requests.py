@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from cluster.gameday.explore.companions.api_model import Key, Row, Value, Write, WrongAnswer
-from loadgen.schema import PARTITIONS_TAG
+from loadgen.dynamodb.schema import PARTITIONS_TAG
 
 Json = dict[str, Any]
 

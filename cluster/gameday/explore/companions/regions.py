@@ -25,11 +25,11 @@ from cluster.node.config import NodeConfig, Region
 from cluster.node.process import Node
 from cluster.sim import deploy
 from cluster.sim.world import SimWorld
-from loadgen.plan import OperationStream
+from loadgen.dynamodb.global_table import LIMIT_S, make_global, read_regions
+from loadgen.dynamodb.plan import OperationStream
+from loadgen.dynamodb.schema import table_body
+from loadgen.dynamodb.translate import teach
 from loadgen.profiles import Profile
-from loadgen.regions.table import LIMIT_S, make_global, read_regions
-from loadgen.schema import table_body
-from loadgen.translate import teach
 from reports.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import Operation

@@ -15,7 +15,7 @@ from cluster.node.process import Node
 from cluster.node.router.node import Router
 from cluster.sim.simulation import Simulation
 from cluster.wire import errors
-from loadgen.streams.consumer import Json
+from loadgen.dynamodb.streams.consumer import Json
 
 ANSWER_S: Final = 5.0
 

@@ -8,7 +8,7 @@ from typing import Final
 from cluster.gameday.checks import stream
 from cluster.gameday.explore.companions.router_calls import RouterCalls
 from cluster.gameday.explore.database import TABLE, SimulatedDatabase
-from loadgen.streams.recording import Recording
+from loadgen.dynamodb.streams.recording import Recording
 from reports.checkers.evidence import NOTHING_TO_CHECK, History
 from reports.rundir import CheckResult
 from reports.rundir.streams import StreamReadings

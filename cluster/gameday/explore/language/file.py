@@ -46,8 +46,8 @@ PROBES: Final[dict[Event, str]] = {
 }
 """The probe for each moment that a playbook's action can wait for."""
 OMITTED_IF_EMPTY: Final = (
-    "pairs", "core_wait_s", "knobs", "buggify", "scrub_bytes_per_s", "bootstrap", "unrelated", "retries",
-    "overtime_s",
+    "pairs", "core_wait_s", "knobs", "buggify", "scrub_bytes_per_s", "bootstrap", "unrelated", "outage",
+    "retries", "overtime_s",
 )  # fmt: skip
 
 Document = dict[str, Any]

@@ -17,7 +17,7 @@ from cluster.gameday.explore.database import TABLE
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.scenario import IDENTITY, Action, Scenario, Skipped
 from cluster.node.rpc import RpcError
-from loadgen.schema import CUSTOMER_KEY
+from loadgen.dynamodb.schema import CUSTOMER_KEY
 
 ASK_S: Final = 3.0
 LOOK_S: Final = 0.25

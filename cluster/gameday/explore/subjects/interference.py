@@ -14,8 +14,8 @@ from cluster.gameday.explore.companions.router_calls import ANSWER_S, RouterCall
 from cluster.gameday.explore.database import ITEM_BYTES, TABLE
 from cluster.gameday.explore.faults import ExploredFaults
 from cluster.gameday.explore.scenario import Action, Scenario
-from loadgen.plan import PlannedOperation, key_name
-from loadgen.translate import body_of
+from loadgen.dynamodb.plan import PlannedOperation, key_name
+from loadgen.dynamodb.translate import body_of
 
 BEFORE_S, DURING_S, EVERY_S = 0.5, 3.0, 0.1
 FACTOR_MAX: Final = 2.0

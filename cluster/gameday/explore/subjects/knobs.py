@@ -39,6 +39,7 @@ KNOBS: Final[dict[str, tuple[float, ...]]] = {
     "new_partitions_per_s": (2.0,),
     "new_partitions_burst": (2, 5),
     "preserved_bytes": (1, 1000),
+    "stand_in_step_bytes": (1, 3000),
 }
 """Small values for each field of :class:`cluster.node.config.Limits`."""
 SHARED_STREAM: Final = 25

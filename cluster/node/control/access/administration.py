@@ -112,12 +112,17 @@ class AccessAdministration:
     async def _switch_key(self, request: AccessRequest) -> dict[str, Any]:
         state, disable = self._state, request.action == "disable-key"
         arn = key_arn(request.name, state.config.region, request.account)
-        key = state.acting().access.keys.get(arn)
-        if key is None:
-            raise invalid(f"there is no key {arn}; blackstart access show lists those that tables have named")
-        changed = bool(key.disabled_at) != disable
+
+        def change(catalog: Catalog) -> dict[str, Any]:
+            key = catalog.access.keys.get(arn)
+            if key is None:
+                raise invalid(f"there is no key {arn}; blackstart access show lists those that tables have named")
+            if bool(key.disabled_at) == disable:
+                return {}
+            return {"access": (row_of(CustomerKey(arn, round(state.world.wall(), 3) if disable else 0.0)),)}
+
+        changed = bool(await state.revise(change))
         if changed:
-            await state.commit(access=(row_of(CustomerKey(arn, round(state.world.wall(), 3) if disable else 0.0)),))
             state.world.event("key-disabled" if disable else "key-enabled", key=arn)
         return {"key": arn, "changed": changed, "pending": await self._announce("storage", [arn])}
 

@@ -7,6 +7,7 @@ another envelope, so that no item has to be written again.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -99,6 +100,15 @@ def shown_encryption(catalog: Catalog | None, record: TableRecord) -> dict[str, 
     return {"TableStatus": "INACCESSIBLE_ENCRYPTION_CREDENTIALS", "SSEDescription": since}
 
 
+def _following(name: str, catalog: Catalog) -> dict[str, Any]:
+    """Return the change that gives a table's wrapped data key to those of its indexes that have another."""
+    table = catalog.tables.get(name)
+    if table is None:
+        return {}
+    behind = [index for index in indexes_of(catalog, table) if index.envelope != table.envelope]
+    return {"tables": tuple(with_envelope(catalog, index, table.envelope) for index in behind)} if behind else {}
+
+
 class Encryption:
     """Changes a table's customer key. The table is UPDATING until its and its indexes' groups have the new envelope."""
 
@@ -124,12 +134,6 @@ class Encryption:
         """Copy a table's wrapped data key to its indexes; return whether all their groups and its own have it."""
         if table.envelope is None:
             return True
-
-        def follow(catalog: Catalog) -> dict[str, Any]:
-            return {
-                "tables": tuple(with_envelope(catalog, index, table.envelope) for index in indexes_of(catalog, table))
-            }
-
-        if any(index.envelope != table.envelope for index in indexes_of(self._state.acting(), table)):
-            await self._state.revise(follow)
+        if _following(table.name, self._state.acting()):
+            await self._state.revise(partial(_following, table.name))
         return all(map(self._shapes.installed, (table, *indexes_of(self._state.acting(), table))))

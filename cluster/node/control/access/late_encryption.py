@@ -6,6 +6,7 @@ record of the work: a successor goes through the table again, and finds nothing 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -57,29 +58,27 @@ class EncryptionSweeps:
         with suppress(NotActing, ApiError):  # the latter: the key is disabled, or its service is away
             if table.envelope is None:
                 await self._give_data_key(table)
-            elif self._is_unchanged(table) and await self._encryption.settle(table):
+            elif await self._encryption.settle(table):
                 for each in (table, *indexes_of(state.acting(), table)):
                     await self._sweep(each)
-                await state.revise(lambda catalog: self._finished(catalog, table))
+                await self._alter_same(table, lambda record: _marked(record, "ENABLED"))
         await state.world.sleep(RETRY_S)
         self._running.discard(table.id)
 
-    def _is_unchanged(self, seen: TableRecord) -> bool:
-        def facts(it: TableRecord) -> tuple[Any, ...]:
-            return it.id, it.status, it.envelope, customer_key(it.description)
-
-        now = self._state.acting().tables.get(seen.name)
-        return now is not None and facts(now) == facts(seen)
-
-    async def _give_data_key(self, table: TableRecord) -> None:
-        envelope = await envelope_for(self._state, table.description)
+    async def _alter_same(self, seen: TableRecord, compute: Callable[[TableRecord], TableRecord]) -> None:
+        """Alter a table's current record if it still has the keys that it had. Other changes do not undo a sweep."""
+        name, keys = seen.name, _keys_of(seen)
 
         def change(catalog: Catalog) -> dict[str, Any]:
-            if not self._is_unchanged(table):
-                return {}
-            return {"tables": (with_envelope(catalog, _marked(catalog.tables[table.name], "UPDATING"), envelope),)}
+            record = catalog.tables.get(name)
+            return {"tables": (compute(record),)} if record is not None and _keys_of(record) == keys else {}
 
         await self._state.revise(change)
+
+    async def _give_data_key(self, table: TableRecord) -> None:
+        state = self._state
+        envelope = await envelope_for(state, table.description)
+        await self._alter_same(table, lambda it: with_envelope(state.acting(), _marked(it, "UPDATING"), envelope))
 
     async def _sweep(self, table: TableRecord) -> None:
         """Encrypt a table's rows until done or it is deleted. Goes by key, not by group: partitions may split."""
@@ -95,8 +94,9 @@ class EncryptionSweeps:
                         return
             await state.world.sleep(pause_s)
 
-    def _finished(self, catalog: Catalog, table: TableRecord) -> dict[str, Any]:
-        return {"tables": (_marked(catalog.tables[table.name], "ENABLED"),)} if self._is_unchanged(table) else {}
+
+def _keys_of(table: TableRecord) -> tuple[Any, ...]:
+    return table.id, table.status, table.envelope, customer_key(table.description)
 
 
 def _marked(table: TableRecord, status: str) -> TableRecord:

@@ -13,8 +13,9 @@ next begins a job again from its record, and finds done what was done.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Sequence
 from dataclasses import replace
+from itertools import count, takewhile
 from typing import Any
 
 import msgspec
@@ -42,19 +43,17 @@ from cluster.core.backups.tasks import TaskFailed
 from cluster.core.transactions import LEDGER
 from cluster.node import calls
 from cluster.node.control.backups.workers import RETRY_S, JobProgress, Workers, family_of, now_ms, side_by_side
-from cluster.node.control.catalog import FILLING, Catalog, TableRecord
+from cluster.node.control.catalog import FILLING, TableRecord
 from cluster.node.control.index_lifecycle import activated
-from cluster.world import ObjectFailed
+from cluster.world import ObjectFailed, ObjectStoreFull
 
 BARRIER_TIMEOUT_S = 3.0
 TABLE_LOOK_S = 0.1
 SYSTEM_RETRY_S = 10.0
+WORKERS_GONE_S = 3 * tasks.FORGOTTEN_AFTER_S
+"""So long workers may go on writing for a job that has failed or was deleted."""
 KEPT_MS = {BACKUP: DAY_MS, RESTORE: DAY_MS, EXPORT: 90 * DAY_MS, IMPORT: 90 * DAY_MS}
 """How long the record stays of a job that failed, and of any export or import."""
-
-
-class Withdrawn(Exception):
-    """The job was deleted while it ran."""
 
 
 class JobRun:
@@ -70,10 +69,11 @@ class JobRun:
         """A commit is under way: the run may not be cancelled, or the catalog in memory would miss it."""
 
     async def run(self) -> None:
-        """Take the job to its end. Raises NotActing and :class:`Withdrawn`."""
+        """Take the job to its end. Raises NotActing, and Conflict if the job was deleted meanwhile."""
+        steps = {RUNNING: self._work, FAILED: self._clear_results, DELETED: self._clear_away}
         while True:
             try:
-                await (self._clear_away() if self.job.status == DELETED else self._work())
+                await steps[self.job.status]()
                 return
             except ObjectFailed as error:
                 self.progress.problem = f"the archive does not answer: {error}"
@@ -88,6 +88,8 @@ class JobRun:
                 await steps[job.kind]()
             except TaskFailed as error:
                 await self._failed(error)
+            except ObjectStoreFull:
+                await self._failed(TaskFailed(tasks.FULL, tasks.NO_ROOM))
             else:
                 self._world.event(f"{job.kind}-done", table=job.table, job=job.id)
                 return
@@ -99,26 +101,24 @@ class JobRun:
         if job.origin is not None and not job.origin.moments:
             # The replicas are all that is left of this table: they stay until it works, or the backup is deleted.
             self.progress.problem = str(error)
+            if error.code == tasks.FULL:
+                await self._clear_results()
             await self._world.sleep(SYSTEM_RETRY_S)
             await self._record(cuts=())
         else:
             await self._record(problem=str(error), shown={**job.shown, "FailureCode": error.code})
 
-    async def _record(self, tables: Callable[[], tuple[TableRecord, ...]] = tuple, **changes: Any) -> None:
-        job = replace(self.job, **changes)
-
-        def change(catalog: Catalog) -> dict[str, Any]:
-            known = self._workers.acting().jobs.get(job.id)
-            if known is None or known.status != RUNNING:
-                raise Withdrawn
-            return {"jobs": (job,), "tables": tables()}
-
+    async def _record(
+        self, read: Sequence[TableRecord] = (), tables: Sequence[TableRecord] = (), **changes: Any
+    ) -> None:
+        """Commit changes to the job's record, and with them ``tables`` in the place of the tables in ``read``."""
+        catalog = self._workers.acting()
         self.recording = True
         try:
-            await self._state.revise(change)
+            await self._state.commit(self.job, *read, jobs=(replace(self.job, **changes),), tables=tables)
         finally:
             self.recording = False
-        self.job = job
+        self.job = catalog.jobs[self.job.id]
 
     def _ended(self, **shown: Any) -> dict[str, Any]:
         """Return the field updates for a finished job, whose record is kept for a while to show its outcome."""
@@ -185,8 +185,7 @@ class JobRun:
         if not self.job.copy:
             await self._cut()
         await self._fill()
-        await self._record(self._activated, status=DELETED)
-        await self._state.push_map()
+        await self._activate(status=DELETED)
 
     async def _export(self) -> None:
         family = await self._cut()
@@ -221,8 +220,7 @@ class JobRun:
             await self._record(family=family, copy=job.id, shown={**job.shown, **counts})
         await self._fill()
         await self._remove_copy()  # a group that is full never reads it again
-        await self._record(self._activated, status=DONE, family=None, **self._ended())
-        await self._state.push_map()
+        await self._activate(status=DONE, family=None, **self._ended())
 
     # --- the new table ---
 
@@ -240,10 +238,13 @@ class JobRun:
         fills = [tasks.FillGroup(group, job.family, cut, job.copy, job.kind == IMPORT) for group in table.groups]
         await side_by_side(self._workers.run(task, task.group, self.progress, urgent=True) for task in fills)
 
-    def _activated(self) -> tuple[TableRecord, ...]:
-        table = activated(self._table(self.job.table, self.job.table_id))
+    async def _activate(self, **changes: Any) -> None:
+        """Make the new table ACTIVE, in one commit with these changes to the job's record."""
+        filled = self._table(self.job.table, self.job.table_id)
+        table = activated(filled)
         shown = {member: value for member, value in table.description.items() if member != "RestoreSummary"}  # as AWS
-        return (msgspec.structs.replace(table, description=shown),)
+        await self._record([filled], [msgspec.structs.replace(table, description=shown)], **changes)
+        await self._state.push_map()
 
     # --- the end ---
 
@@ -253,19 +254,25 @@ class JobRun:
         made = job.makes_table and job.table in tables and tables[job.table].id == job.table_id
         if made:
             await self._new_table()  # until then it is the loop's
-
-        def doomed() -> tuple[TableRecord, ...]:
-            own = [table for name, table in tables.items() if made and name.partition("/")[0] == job.table]
-            return tuple(msgspec.structs.replace(table, status="DELETING") for table in own)
-
         await self._remove_copy()
-        await self._record(doomed, status=FAILED, family=None, cuts=(), **self._ended(FailureMessage=job.problem))
+        own = [table for name, table in tables.items() if made and name.partition("/")[0] == job.table]
+        doomed = [msgspec.structs.replace(table, status="DELETING") for table in own]
+        cuts = () if job.makes_table else job.cuts  # they stay as a sign that workers may still be writing
+        family = job.family if job.kind == EXPORT else None
+        ended = self._ended(FailureMessage=job.problem)
+        await self._record(own, doomed, status=FAILED, family=family, cuts=cuts, **ended)
+
+    async def _clear_results(self) -> None:
+        """Remove what a failed backup or export has written, once the workers of its other partitions have ended."""
+        await self._world.sleep(WORKERS_GONE_S)
+        await (self._remove_files() if self.job.kind == EXPORT else self._remove_copy())
+        await self._record(family=None, cuts=())
 
     async def _clear_away(self) -> None:
-        if self.job.kind == BACKUP and self.job.cuts:  # it was deleted while workers copied, and they go on for a while
-            await self._world.sleep(3 * tasks.FORGOTTEN_AFTER_S)
+        if self.job.kind == BACKUP and self.job.cuts:  # it was deleted while workers copied
+            await self._world.sleep(WORKERS_GONE_S)
         await (self._remove_log() if self.job.kind == LEFT_LOG else self._remove_copy())
-        await self._state.commit(drop_jobs=(self.job.id,))
+        await self._state.commit(self.job, drop_jobs=(self.job.id,))
 
     async def _remove_log(self) -> None:
         job, store = self.job, self._world.objects
@@ -276,8 +283,23 @@ class JobRun:
             await store.remove(name)
         self._world.event("archive-cleared", table=job.table, objects=len(names))
 
+    async def _remove_files(self) -> None:
+        """Remove the files of an export. The folder of its data files may hold those of other exports."""
+        job, store = self.job, self._world.objects
+        assert store is not None
+        assert job.family is not None
+        bucket = tasks.bucket_prefix(self._state.config.cluster, job.shown["TableArn"], job.shown["S3Bucket"])
+        there = set(await store.list(f"{bucket}/{transfers.data_folder(job.shown)}"))
+        for leaf in job.family.leaves:
+            names = (f"{bucket}/{transfers.data_key(job.shown, leaf.group, number)}" for number in count())
+            for name in reversed(list(takewhile(there.__contains__, names))):  # a successor finds no gap
+                await store.remove(name)
+        for name in await store.list(f"{bucket}/{transfers.export_folder(job.shown)}"):
+            await store.remove(name)
+
     async def _remove_copy(self) -> None:
         store = self._world.objects
         if store is not None and self.job.kind in (BACKUP, IMPORT):
             for name in await store.list(tasks.copy_prefix(self._state.config.cluster, self.job.id)):
+                self._workers.acting()  # a successor may be writing the copy again
                 await store.remove(name)

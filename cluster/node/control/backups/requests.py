@@ -131,10 +131,10 @@ class BackupRequests:
             raise backups.table_not_found(name)
         return table
 
-    def _source(self, name: str) -> TableRecord:
+    def _source(self, name: str, table_id: str | None = None) -> TableRecord:
         """Return the source table of a backup, restore or export. As in AWS, one that is not serving is not found."""
         table = self._table(name)
-        if table.status in IN_TRANSITION:
+        if table.status in IN_TRANSITION or table_id not in (None, table.id):
             raise backups.table_not_found(name)
         return table
 
@@ -142,6 +142,11 @@ class BackupRequests:
         job = self._state.acting().jobs.get(request["job"])
         if job is None or (job.kind, job.table) != (kind, request["name"]) or job.status == DELETED:
             raise backups.not_found(kind, request["arn"])
+        return job
+
+    async def _record(self, compute: Callable[[], Job]) -> Job:
+        """Compute a job's record under the catalog's lock, commit it, and return it."""
+        job: Job = (await self._state.revise(lambda catalog: {"jobs": (compute(),)}))["jobs"][0]
         return job
 
     def _listed(self, kind: str, request: Body) -> list[Job]:
@@ -204,8 +209,10 @@ class BackupRequests:
     async def _create_backup(self, request: Body) -> Body:
         table = self._source(request["name"])
         self._admit(BACKUP, table.name)
-        job = self._jobs.new_backup(table, request["backup"], await self._now(table))
-        await self._state.commit(jobs=(job,))
+        table_id, moment = table.id, await self._now(table)
+        job = await self._record(
+            lambda: self._jobs.new_backup(self._source(request["name"], table_id), request["backup"], moment)
+        )
         return {"BackupDetails": backups.details(job)}
 
     async def _describe_backup(self, request: Body) -> Body:
@@ -227,7 +234,10 @@ class BackupRequests:
         return {"BackupSummaries": page, **more}
 
     async def _delete_backup(self, request: Body) -> Body:
-        """Handle DeleteBackup. A stuck backup can be deleted too, since a table's deletion waits for its backup."""
+        return {"BackupDescription": backups.description(await self._record(partial(self._deleted, request)))}
+
+    def _deleted(self, request: Body) -> Job:
+        """Return a backup as deleted. A stuck one can be deleted too, since a table's deletion waits for its backup."""
         job = self._job(BACKUP, request)
         if self._jobs.in_use(job):
             raise ApiError("BackupInUseException", f"Backup is being used to restore table: {request['arn']}")
@@ -238,9 +248,7 @@ class BackupRequests:
                 f"Invalid Request: User is not allowed to delete the system backup with arn {request['arn']}. "
                 f"It will automatically expire on {instant(job.expires_ms)}"
             )
-        job = replace(job, status=DELETED)
-        await self._state.commit(jobs=(job,))
-        return {"BackupDescription": backups.description(job)}
+        return replace(job, status=DELETED)
 
     # --- restores ---
 
@@ -254,8 +262,8 @@ class BackupRequests:
         if self._jobs.in_use(backup) and request["name"] not in self._state.acting().tables:
             raise ApiError("BackupInUseException", f"Backup is being used to restore another table: {named['arn']}")
         summary = {"SourceBackupArn": named["arn"], "RestoreDateTime": backup.begun_ms / 1000}
-        source = backup.origin
-        return await self._restore(request, source, backup.family, summary, family=backup.family, copy=backup.id)
+        find, family = partial(self._job, BACKUP, named), backup.family
+        return await self._restore(request, find, backup.origin, family, summary, family=family, copy=backup.id)
 
     async def _restore_moment(self, request: Body) -> Body:
         name = Caller(owner_of(request["name"]), "RestoreTableToPointInTime").find(request["source"])
@@ -264,10 +272,14 @@ class BackupRequests:
         moment = await self._now(table) if request["at"] is None else _restore_time(reach, round(request["at"] * 1000))
         origin = Origin(table.name, table.id, table.description, (moment,), table.envelope)
         summary = {"RestoreDateTime": moment.wall_ms / 1000}
-        return await self._restore(request, origin, family, summary, origin=origin)
+        find = partial(self._source, name, table.id)
+        return await self._restore(request, find, origin, family, summary, origin=origin)
 
-    async def _restore(self, request: Body, source: Origin, like: Family, summary: Body, **job: Any) -> Body:
-        """Start a restore into a new table with the source's partition bounds, so that partitions map one to one."""
+    async def _restore(
+        self, request: Body, find: Callable[[], object], source: Origin, like: Family, summary: Body, **job: Any
+    ) -> Body:
+        """Start a restore into a new table with the source's partition bounds, so that partitions map one to one.
+        ``find`` raises :class:`ApiError` if the source is gone: only the job's record keeps it from being removed."""
         name = request["name"]
         self._admit(RESTORE, name)
         if (taken := self._state.acting().tables.get(name)) is not None:
@@ -277,7 +289,12 @@ class BackupRequests:
         table["description"]["RestoreSummary"] = summary
         table |= {"name": name, "envelope": source.envelope, "bounds": [(leaf.start, leaf.end) for leaf in like.leaves]}
         id_ = self._jobs.new_id(now_ms(self._state))
-        return await self._create_table(table, lambda made: {"jobs": (Job(id_, RESTORE, name, made.id, **job),)})
+
+        def with_job(made: TableRecord) -> Body:
+            find()
+            return {"jobs": (Job(id_, RESTORE, name, made.id, **job),)}
+
+        return await self._create_table(table, with_job)
 
     # --- exports and imports ---
 
@@ -305,17 +322,16 @@ class BackupRequests:
         return {member: self._with_progress(job, transfers.description(job))}
 
     async def _export(self, request: Body) -> Body:
-        job = self._repeated(EXPORT, request)
-        if job is None:
-            table = self._source(request["name"])
-            self._admit(EXPORT, table.name)
-            if table.envelope is not None:
-                require_enabled(self._state.acting(), table.envelope.key)
-            moments, times = _export_times(self._reach(table), request["wanted"])
-            job = self._transfer(EXPORT, self._jobs.new_id(now_ms(self._state)), table, request["wanted"], times)
-            job = replace(job, origin=Origin(table.name, table.id, table.description, moments, table.envelope))
-            await self._state.commit(jobs=(job,))
-        return self._shown(job)
+        return self._shown(self._repeated(EXPORT, request) or await self._record(partial(self._new_export, request)))
+
+    def _new_export(self, request: Body) -> Job:
+        table = self._source(request["name"])
+        self._admit(EXPORT, table.name)
+        if table.envelope is not None:
+            require_enabled(self._state.acting(), table.envelope.key)
+        moments, times = _export_times(self._reach(table), request["wanted"])
+        job = self._transfer(EXPORT, self._jobs.new_id(now_ms(self._state)), table, request["wanted"], times)
+        return replace(job, origin=Origin(table.name, table.id, table.description, moments, table.envelope))
 
     async def _export_filtered(self, request: Body) -> Body:
         if self._state.acting().format < EXPORT_FILTERS:

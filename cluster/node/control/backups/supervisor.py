@@ -16,10 +16,10 @@ from cluster.core.backups.retention import MARGIN_MS, STREAMS_MS
 from cluster.core.backups.tasks import TaskFailed
 from cluster.core.formats import BACKUPS, LEFT_LOGS
 from cluster.core.transactions import LEDGER
-from cluster.node.control.backups.jobs import JobRun, Withdrawn
+from cluster.node.control.backups.jobs import JobRun
 from cluster.node.control.backups.upkeep import LogUpkeep
 from cluster.node.control.backups.workers import JobProgress, Workers, now_ms
-from cluster.node.control.catalog import Catalog, TableRecord
+from cluster.node.control.catalog import Catalog, Conflict, TableRecord
 from cluster.node.control.counts import described
 from cluster.node.control.state import ControlState, NotActing
 
@@ -53,7 +53,7 @@ class JobSupervisor:
             return
         self._runs = {id_: run for id_, run in self._runs.items() if not run[1].done()}
         for job in catalog.jobs.values():
-            if job.status in (RUNNING, DELETED):
+            if job.status in (RUNNING, DELETED) or (job.status == FAILED and job.cuts):
                 self._keep_going(job)
         if self._round is not None and not self._round.done():
             self._round_at = world.now()
@@ -157,7 +157,7 @@ class JobSupervisor:
 
 async def _quietly(work: Callable[[], Awaitable[None]]) -> None:
     """Run backup work, ignoring interruptions: the control plane's leader restarts it if it is still needed."""
-    with suppress(NotActing, Withdrawn, TaskFailed):
+    with suppress(NotActing, Conflict, TaskFailed):
         await work()
 
 

@@ -50,12 +50,13 @@ class LogUpkeep:
         leaf = next(leaf for leaf in family.leaves if leaf.group == group)
         keep_ms = keep_from_ms(table.id, catalog.windows.get(table.id), catalog.jobs.values(), now_ms(self._state))
         whole_ms = await self._workers.run(TendLog(family, leaf, keep_ms), group, JobProgress())
+        name, table_id = table.name, table.id
 
         def shorten(catalog: Catalog) -> dict[str, Any]:
-            window = catalog.windows.get(table.id)
+            window = catalog.windows.get(table_id)
             if window is None or whole_ms <= window.earliest_ms(now_ms(self._state)):
                 return {}
-            self._state.world.event("recovery-window-shortened", table=table.name, group=group, since_ms=whole_ms)
+            self._state.world.event("recovery-window-shortened", table=name, group=group, since_ms=whole_ms)
             return {"windows": (replace(window, since_ms=whole_ms),)}
 
         if whole_ms:

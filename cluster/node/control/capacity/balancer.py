@@ -1,4 +1,4 @@
-"""Moves replicas away from nodes over their threshold, and has added nodes take their share.
+"""Moves replicas away from nodes over their threshold or short of disk space, and has added nodes take their share.
 
 :mod:`cluster.core.capacity.balance` decides; a move is a replacement (:mod:`cluster.node.control.repair`). Balance is
 never urgent: a zone has one move at a time, and only a group that has all its replicas takes part.
@@ -6,10 +6,14 @@ never urgent: a zone has one move at a time, and only a group that has all its r
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from cluster.core.capacity.balance import Usage, next_move
+from cluster.core.capacity.balance import Usage, next_move, usage_of_disk
+from cluster.core.capacity.limits import Capacity, CapacityBudget
+from cluster.core.capacity.room import CRAMPED
 from cluster.core.formats import CAPACITY
+from cluster.core.placement import Candidate
 from cluster.node import calls
 from cluster.node.control.catalog import Catalog, DrainRecord
 from cluster.node.control.repair import Repair
@@ -50,7 +54,20 @@ class Balancer:
             if state.fleet.report(node) is not None:
                 await self._welcome(node)
         if any(usage.offers for usage in self._usages.values()):
-            await self._relieve(state.acting())
+            await self._relieve(self._usages, state.candidates(), state.config.capacity)
+        await self._make_room()
+
+    async def _make_room(self) -> None:
+        state, reports = self._state, self._state.host.space.reports
+        cramped = [node for node, report in reports.items() if report.large and not report.use.leaves(CRAMPED)]
+        if not cramped:
+            return
+        # All storage nodes have disks of one size.
+        size = reports[cramped[0]].use.size
+        targets = state.candidates()
+        nodes = [it for it in state.candidates(drained=True) if it in targets or it.node in cramped]
+        usages = {it.node: usage_of_disk(reports.get(it.node), size) for it in nodes}
+        await self._relieve(usages, nodes, Capacity(node=CapacityBudget(bytes=size)))
 
     async def _welcome(self, node: str) -> None:
         """Mark an empty, newly added node to receive its share of replicas, like a node that was undrained."""
@@ -62,19 +79,19 @@ class Balancer:
         await self._state.revise(change)
         self._welcomed[node] = None
 
-    async def _relieve(self, catalog: Catalog) -> None:
-        state, now = self._state, self._state.world.now()
+    async def _relieve(self, known: Mapping[str, Usage], nodes: Sequence[Candidate], capacity: Capacity) -> None:
+        state, catalog, now = self._state, self._state.acting(), self._state.world.now()
         moving = [group.swap.add.az for group in catalog.groups.values() if group.swap is not None]
         calm = [
             it
-            for it in state.candidates()
+            for it in nodes
             if it.az not in moving
             and state.fleet.steady_s(it.node) >= SETTLE_S
             and now - self._repair.replaced_at.get(it.az, -SETTLE_S) >= SETTLE_S
         ]
-        usages = {it.node: self._usages[it.node] for it in calm if it.node in self._usages}
+        usages = {it.node: known[it.node] for it in calm if it.node in known}
         offered = [catalog.groups[name] for it in usages.values() for name in it.offers if name in catalog.groups]
         movable = {it.group: [m.candidate for m in it.members] for it in offered if self._repair.can_move(it)}
-        move = next_move(usages, movable, calm, state.config.capacity)
+        move = next_move(usages, movable, calm, capacity)
         if move is not None:
             await self._repair.move(catalog.groups[move.group], move.source, move.target, move.why)

@@ -105,21 +105,19 @@ class Throughput:
 
     async def _grow(self, name: str, wanted: CapacityBudget) -> None:
         base_name, _, index = name.partition(INDEX_SEPARATOR)
-        grown: list[TableRecord] = []
 
         def change(catalog: Catalog) -> dict[str, Any]:
             table, base = catalog.tables.get(name), catalog.tables.get(base_name)
             if table is None or base is None or base.status != "ACTIVE":  # a pending description would undo it
                 return {}
-            grown.append(msgspec.structs.replace(table, description=raised(table.description, wanted)))
+            grown = [msgspec.structs.replace(table, description=raised(table.description, wanted))]
             if index:
                 shown = change_entry(base.description, index, lambda entry: raised(entry, wanted))
                 grown.append(msgspec.structs.replace(base, description=shown))
             return {"tables": tuple(grown)}
 
-        await self._state.revise(change)
-        if grown:
-            warm = warmth(grown[0].description)
+        if made := await self._state.revise(change):
+            warm = warmth(made["tables"][0].description)
             self._state.world.event("table-warmed", table=name, reads=warm.reads, writes=warm.writes)
             await self._state.push_map()
 

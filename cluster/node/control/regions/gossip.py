@@ -25,18 +25,16 @@ RETRY_S = 0.5
 
 async def amend(state: ControlState, known: Replication, change: Callable[[Replication], Replication]) -> None:
     """Commit a change to a table's replication record, unless it is another replica's by now, and notify routers."""
-    changed = False
+    table, replica = known.roster.table, (known.roster.id, known.life)
 
     def revised(catalog: Catalog) -> dict[str, Any]:
-        nonlocal changed
-        row = catalog.replications.get(known.roster.table)
-        if row is None or (row.roster.id, row.life) != (known.roster.id, known.life) or change(row) == row:
+        row = catalog.replications.get(table)
+        if row is None or (row.roster.id, row.life) != replica:
             return {}
-        changed = True
-        return {"replications": (change(row),)}
+        amended = change(row)
+        return {"replications": (amended,)} if amended != row else {}
 
-    await state.revise(revised)
-    if changed:
+    if await state.revise(revised):
         await state.push_map()
 
 

@@ -11,9 +11,10 @@ import msgspec
 from cluster.api import OPERATIONS, replicas
 from cluster.core.errors import ApiError
 from cluster.core.regions.roster import ACTIVE, ASKED, COPYING, FAILED, GONE, LEAVING, Replication, SharedSettings
-from cluster.core.shape import RegionLink
+from cluster.core.shape import RegionLink, StreamShape
 from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
+from cluster.node.control.concurrency import in_turn
 from cluster.node.control.index_lifecycle import entries
 from cluster.node.control.regions.definition import Json, definition_of, next_request
 from cluster.node.control.regions.gossip import Gossip, amend, learn
@@ -41,20 +42,22 @@ class GlobalTables:
 
     async def step(self) -> None:
         self._scaler.measure()
-        for name in list(self._state.acting().replications):
-            catalog = self._state.acting()
-            row, table = catalog.replications[name], catalog.tables.get(name)
-            heard = self._gossip.spread(row)
-            if table is not None and catalog.replication_of(table) is not None:
-                await self._tend(row, table)
-            elif row.state == ASKED:
-                await self._make(row)
-            elif row.state < FAILED:
-                await self._advance(row, row.region, GONE)
-            elif heard:
-                await self._state.commit(drop_replications=(name,))
-                self._gossip.forget(name)
-                self._not_before.pop(name, None)
+        await in_turn(list(self._state.acting().replications), self._reconcile)
+
+    async def _reconcile(self, name: str) -> None:
+        catalog = self._state.acting()
+        row, table = catalog.replications[name], catalog.tables.get(name)
+        heard = self._gossip.spread(row)
+        if table is not None and catalog.replication_of(table) is not None:
+            await self._tend(row, table)
+        elif row.state == ASKED:
+            await self._make(row)
+        elif row.state < FAILED:
+            await self._advance(row, row.region, GONE)
+        elif heard:
+            await self._state.commit(row, drop_replications=(name,))
+            self._gossip.forget(name)
+            self._not_before.pop(name, None)
 
     def located(self, placed: Json, catalog: Catalog) -> Json:
         """Add this region and each table's replica regions to a placement map, for tools that merge all regions."""
@@ -124,19 +127,23 @@ class GlobalTables:
         stream = table.shape.streamed if table.shape is not None else None
         if stream is None:
             return False
-        links = tuple(self._link(row, region) for region, seat in row.others.items() if seat.state != ASKED)
-        wanted = stream._replace(own=self._link(row, row.region), links=links if row.state < FAILED else ())
-        if stream == wanted:
+        if stream == self._with_links(row, stream):
             return self._shapes.installed(table)
 
         def change(record: TableRecord | None) -> TableRecord:
             assert record is not None, "tables go only in the loop that this is part of"
-            assert record.shape is not None
-            shape = record.shape._replace(version=next_version(self._state.acting()), stream=wanted)
-            return msgspec.structs.replace(record, shape=shape)
+            catalog, shape = self._state.acting(), record.shape
+            assert shape is not None
+            assert shape.streamed is not None, "and so do streams"
+            linked = self._with_links(catalog.replications[record.name], shape.streamed)
+            return msgspec.structs.replace(record, shape=shape._replace(version=next_version(catalog), stream=linked))
 
         await self._state.alter(table.name, change)
         return False
+
+    def _with_links(self, row: Replication, stream: StreamShape) -> StreamShape:
+        links = tuple(self._link(row, region) for region, seat in row.others.items() if seat.state != ASKED)
+        return stream._replace(own=self._link(row, row.region), links=links if row.state < FAILED else ())
 
     async def _sent(self, table: TableRecord, links: list[RegionLink], *, drained: bool) -> bool:
         """Whether every partition is copied to these regions and, if ``drained``, has no updates pending for them."""

@@ -18,7 +18,7 @@ from cluster.node import calls
 from cluster.node.control.catalog import Catalog, TableRecord
 from cluster.node.control.counts import described
 from cluster.node.control.regions.definition import UNITS, Json, definition_of
-from cluster.node.control.regions.gossip import Gossip, learn
+from cluster.node.control.regions.gossip import Gossip, amend
 from cluster.node.control.state import ControlState, NotActing
 from cluster.node.control.streams.lifecycle import check_format
 from cluster.node.rpc import RpcError
@@ -55,27 +55,29 @@ class ReplicaRequests:
         elif row.state != ACTIVE:
             raise table_busy(table.name, row.status(table.status))
         elif operation == "DeleteTable":
-            await self._leave(table, row)
+            await amend(state, row, self._leaving)
         elif not request["change"].get("StreamSpecification", STREAM)["StreamEnabled"]:
             raise invalid(f"{WRONG}Disabling Stream is not allowed for a Global Table replica.")
         else:
             return await self._serve(operation, request)
         return {"description": described(table, state)}
 
-    async def _leave(self, table: TableRecord, row: Replication) -> None:
+    def _leaving(self, row: Replication) -> Replication:
+        """Return a replication record with this region's replica leaving. Raises :class:`ApiError` if it must stay."""
+        table = self._state.acting().tables.get(row.roster.table)
+        if table is None:
+            raise table_not_found(row.roster.table)
         if table.description.get("DeletionProtectionEnabled"):
             raise table_protected()
         if table.status != "ACTIVE" or any(seat.state < ACTIVE for seat in row.others.values()):
             raise table_busy(table.name, "UPDATING")
-        await learn(self._state, row, row.roster.with_state(row.region, LEAVING))
+        return row._replace(roster=row.roster.merged(row.roster.with_state(row.region, LEAVING)))
 
     async def _change(self, name: str, wanted: Json) -> TableRecord:
         state, region = self._state, wanted["region"]
         replicas.check_region(region, state.config.region, [each.name for each in state.config.regions])
-        table: TableRecord
 
         def change(catalog: Catalog) -> Json:
-            nonlocal table
             table, row = self._changed(catalog, name, wanted)
             return {"tables": (table,), "replications": (row,)}
 
@@ -85,7 +87,7 @@ class ReplicaRequests:
         except RpcError as error:
             if wanted["action"] != "Delete":  # one that is dark can be given up
                 raise ApiError("ServiceUnavailableException", f"Region {region} does not answer") from error
-        await state.revise(change)
+        table: TableRecord = (await state.revise(change))["tables"][0]
         state.world.event("replicas-changing", table=name, action=wanted["action"], region=region)
         return table
 

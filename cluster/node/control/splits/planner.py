@@ -111,7 +111,6 @@ class SplitPlanner:
 
     async def plan(self, name: str, advice: Advice) -> Split:
         """Record a planned split and its child groups. Raises :class:`RpcError` if the partition cannot be split."""
-        made: list[SplitRecord] = []
 
         def change(catalog: Catalog) -> dict[str, Any]:
             if against := self.obstacle(catalog, name):
@@ -121,12 +120,12 @@ class SplitPlanner:
             if not can_cut(_range(group), advice.key, collections=bool(table.shape and table.shape.locals)):
                 raise RpcError(CANNOT_SPLIT, "the key is not inside it, or parts items from their local indexes")
             plan = Split(_range(group), advice.key, *names_of_children(name, version), version)
-            made.append(SplitRecord(table.name, table.id, plan, advice.why))
-            return {"splits": tuple(made), "groups": children_of(group, plan, self._state.fleet.leader_of(name))}
+            children = children_of(group, plan, self._state.fleet.leader_of(name))
+            return {"splits": (SplitRecord(table.name, table.id, plan, advice.why),), "groups": children}
 
-        await self._state.revise(change)
-        self._state.world.event("split-planned", table=made[0].table, group=name, key=advice.key.hex(), why=advice.why)
-        return made[0].split
+        record: SplitRecord = (await self._state.revise(change))["splits"][0]
+        self._state.world.event("split-planned", table=record.table, group=name, key=advice.key.hex(), why=advice.why)
+        return record.split
 
 
 def _range(group: GroupRecord) -> Range:

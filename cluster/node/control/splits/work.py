@@ -23,6 +23,7 @@ from cluster.core.paxos.configuration import Configuration, Member
 from cluster.core.splits.lineage import Split, SplitProgress
 from cluster.node import calls
 from cluster.node.control.catalog import Catalog, GroupRecord, Placed, SplitRecord, TableRecord
+from cluster.node.control.concurrency import concurrently
 from cluster.node.control.shape_rollout import next_version
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.hand_over import NOT_READY
@@ -66,7 +67,7 @@ class SplitWork:
         self._secured = {split: None for split in self._secured if split in self._since}
         if not busy and not _without_table(catalog):
             self._at_rest = catalog.version
-        await asyncio.gather(*(self._retire(one) if one.split.slot else self._advance(one) for one in busy))
+        await concurrently(busy, lambda one: self._retire(one) if one.split.slot else self._advance(one), len(busy))
 
     async def _ask_all(
         self, members: Iterable[Placed], method: Method[Split, Any], split: Split, decoder: msgspec.msgpack.Decoder[Any]
@@ -108,9 +109,11 @@ class SplitWork:
             except RpcError:
                 return  # asked again at the next step
         if outcome is not None and outcome.version == plan.version:
-            await self._record(msgspec.structs.replace(record, split=outcome))
+            await self._record(outcome)
         else:
-            await self._state.commit(drop_splits=(parent.group,), drop_groups=(plan.left, plan.right))
+            await self._state.commit(
+                record, *children, drop_splits=(parent.group,), drop_groups=(plan.left, plan.right)
+            )
             why = hopeless or "it was overtaken"
             world.event("split-given-up", table=record.table, group=parent.group, why=why)
 
@@ -130,9 +133,11 @@ class SplitWork:
                 await state.rpc.call(child.members[0].node, calls.CAMPAIGN, child.group, ASK_TIMEOUT_S)
                 state.fleet.elected(child.group, child.members[0].node)
 
-    async def _record(self, record: SplitRecord) -> None:
-        split = record.split
-        await self._state.revise(lambda catalog: decided(catalog, record))
+    async def _record(self, split: Split) -> None:
+        def change(catalog: Catalog) -> dict[str, Any]:
+            return decided(catalog, msgspec.structs.replace(catalog.splits[split.parent.group], split=split))
+
+        (record,) = (await self._state.revise(change))["splits"]
         self._state.world.event(
             "partition-split", table=record.table, group=split.parent.group, start=split.parent.start.hex(),
             end=split.parent.end.hex(), key=split.key.hex(), left=split.left, right=split.right, why=record.why,
@@ -143,12 +148,13 @@ class SplitWork:
 
     async def _retire(self, record: SplitRecord) -> None:
         split, catalog = record.split, self._state.acting()
+        parent = catalog.groups[split.parent.group]
         if split not in self._secured and not await self._secure(catalog, split):
             return
         self._secured[split] = None
-        if not self.is_kept(catalog, split.parent.group):
-            await self._state.commit(drop_groups=(split.parent.group,))  # repair clears its replicas away
-            self._state.world.event("parent-retired", table=record.table, group=split.parent.group)
+        if not self.is_kept(catalog, parent.group):
+            await self._state.commit(record, parent, drop_groups=(parent.group,))  # repair clears its replicas away
+            self._state.world.event("parent-retired", table=record.table, group=parent.group)
 
     async def _secure(self, catalog: Catalog, split: Split) -> bool:
         """Whether a split's children, the archive and the routers no longer need the parent partition."""

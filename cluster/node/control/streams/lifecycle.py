@@ -16,6 +16,7 @@ Each step is one commit, so that a successor goes on where this node stopped.
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -27,6 +28,7 @@ from cluster.core.shape import Shape, StreamShape, key_of, types_of
 from cluster.core.streams.shards import DISABLED, DISABLING, ENABLED, ENABLING, Descent, Shard, Stream, followed
 from cluster.node import calls
 from cluster.node.control.catalog import CREATING, Catalog, TableRecord, is_changing
+from cluster.node.control.concurrency import in_turn
 from cluster.node.control.shape_rollout import ShapeRollout, next_version
 from cluster.node.control.state import ControlState
 from cluster.node.rpc import Method, RpcError
@@ -75,6 +77,19 @@ def _descents(catalog: Catalog, table: TableRecord) -> list[Descent]:
     return [Descent(child.group, s.parent.group, s.slot) for s in splits for child in s.children] + recovered
 
 
+def _reshaped(catalog: Catalog, stream: Stream, told: StreamShape | str) -> dict[str, Any]:
+    """Return the change that writes a stream's record, with the matching change to its table's partition schema."""
+    table = catalog.tables[stream.table]
+    shape = table.shape or Shape(0, table.name, stream.key)
+    shape = shape._replace(version=next_version(catalog), stream=told)
+    return {"tables": (msgspec.structs.replace(table, shape=shape),), "streams": (stream,)}
+
+
+def _disabling(name: str, now: float, catalog: Catalog) -> dict[str, Any]:
+    stream = current(catalog, catalog.streams[name], now)
+    return _reshaped(catalog, stream._replace(status=DISABLING, ended_at=now), "")
+
+
 class StreamLifecycle:
     """Enables, disables and expires the change streams of all tables, one step per pass of the control loop."""
 
@@ -84,19 +99,21 @@ class StreamLifecycle:
 
     async def step(self) -> None:
         catalog, now = self._state.acting(), self._state.wall()
-        for stream in list(catalog.streams.values()):
-            if stream.is_over(now):
-                await self._state.commit(drop_streams=(stream.name,))
-            elif stream.status != DISABLED:
-                await self._advance(catalog, stream, now)
+        due = [stream for stream in catalog.streams.values() if stream.status != DISABLED or stream.is_over(now)]
+        await in_turn(due, lambda stream: self._advance(catalog, stream, now))
         for table in catalog.tables_where(is_changing):
             wanted = wanted_stream(table)
             if wanted is not None and wanted.name not in catalog.streams:
-                await self._begin(table, wanted)
+                await self._state.revise(partial(self._enabling, table.name))
 
-    async def _begin(self, table: TableRecord, stream: Stream) -> None:
+    def _enabling(self, name: str, catalog: Catalog) -> dict[str, Any]:
+        """Return the change that begins the stream which a table's description asks for."""
+        table = catalog.tables[name]
+        stream = wanted_stream(table)
+        if stream is None:
+            return {}
         shards = tuple(Shard(number, group, self._decided(group) + 1) for number, group in enumerate(table.groups))
-        await self._reshape(stream._replace(shards=shards), StreamShape(stream.id, stream.view))
+        return _reshaped(catalog, stream._replace(shards=shards), StreamShape(stream.id, stream.view))
 
     def _decided(self, group: str) -> int:
         """A slot that a group is known to have decided."""
@@ -105,30 +122,19 @@ class StreamLifecycle:
 
     async def _advance(self, catalog: Catalog, kept: Stream, now: float) -> None:
         table, stream = catalog.tables.get(kept.table), current(catalog, kept, now)
-        if table is None:  # a recovery has left it out
-            await self._state.commit(drop_streams=(stream.name,))
+        if table is None or kept.is_over(now):  # the former: a recovery has left it out
+            await self._state.commit(kept, drop_streams=(stream.name,))
             return
         if stream.status == DISABLING:
             stream = await self._closed(table, stream, now)
         elif table.status == "DELETING" or "StreamSpecification" not in table.description:
-            await self._reshape(stream._replace(status=DISABLING, ended_at=now), "")
+            await self._state.revise(partial(_disabling, kept.name, now))
             return
         elif stream.status == ENABLING and self._shapes.installed(table):
             stream = stream._replace(status=ENABLED)
         if stream != kept:
-            await self._state.commit(streams=(stream,))
+            await self._state.commit(kept, streams=(stream,))
             self._state.world.event("stream-changed", table=table.name, status=stream.status, shards=len(stream.shards))
-
-    async def _reshape(self, stream: Stream, told: StreamShape | str) -> None:
-        """Commit a stream's record together with the matching change to its table's partition schema."""
-
-        def change(catalog: Catalog) -> dict[str, Any]:
-            table = catalog.tables[stream.table]
-            shape = table.shape or Shape(0, table.name, stream.key)
-            shape = shape._replace(version=next_version(catalog), stream=told)
-            return {"tables": (msgspec.structs.replace(table, shape=shape),), "streams": (stream,)}
-
-        await self._state.revise(change)
 
     async def _closed(self, table: TableRecord, stream: Stream, now: float) -> Stream:
         """Close as many shards of a DISABLING stream as is possible now, and return the updated stream."""

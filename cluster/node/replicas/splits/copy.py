@@ -81,6 +81,9 @@ class SplitCopy:
             staged = {child: await stack.enter_async_context(trees.staging(child.spec.group)) for child in self._trees}
             at: bytes | None = b""
             while at is not None:
+                if not await trees.has_room_for_copy():  # the parent has grown, or another copy has begun
+                    world.event("split-copy-failed", group=self.plan.parent.group, why="no room")
+                    return
                 began = world.now()
                 page = await trees.read_rows(self.parent, at, b"") if all(map(self.serves, staged)) else None
                 if page is None:

@@ -19,6 +19,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from cluster.core import formats
+from cluster.core.capacity.room import FOR_REPAIR
 from cluster.core.partition import entry_kinds
 from cluster.core.partition.lifecycle import ReplicaState
 from cluster.core.partition.memtable import Write
@@ -42,8 +43,6 @@ INHERITING = "it has yet to inherit its parent's rows"
 PARENT_WAIT_S = 1.0
 """How long an initialised child waits for the parent's replica beside it to hear of the split."""
 CHILD_WAIT_S = 1.0
-SPARE_SHARE = 0.1
-"""Of a disk: what must stay free beside the copies."""
 SMALL_COPY_S = 0.1
 """A copy that is done by then spares the control plane another turn."""
 HOMELESS_WAIT_MS = 600_000
@@ -108,9 +107,8 @@ class SplitService:
 
     def _check_room(self, size: int) -> None:
         """Refuse a split if disk space is short: its copy would fill the disks of all the parent's nodes at once."""
-        free, whole = self._world.log.space()
         needed = size + sum(copy.size for copy in self._copies.values() if copy.wanted and not copy.ready)
-        if free - needed < whole * SPARE_SHARE:
+        if not self._host.trees.disk_use().leaves(FOR_REPAIR, after_bytes=needed):
             raise RpcError(NOT_READY, f"{self._host.name} has no room for a copy of {size / 2**20:,.1f} MiB")
 
     def ended(self, parent: Replica, plan: Split) -> Split | None:
@@ -253,7 +251,6 @@ class SplitService:
     async def _secure(self, sender: str, split: Split) -> list[tuple[str, int]]:
         """Make the rows inherited in a split durable; return the local children that no longer need their parent."""
         self._allow(sender)
-        await self._host.recovered.wait()  # a checkpoint trims log, which must have been restated first
         sound = [child for child in self._children(split) if child.birth is not None and not child.damaged]
         for child in sound:
             await self._host.trees.checkpoint(child)

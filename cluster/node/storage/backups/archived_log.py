@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import AsyncIterator
+from functools import partial
 
 from cluster.core import archive
 from cluster.core.archive import IMAGE, LOG, SNAPSHOT, ChainOwner, Damaged, Manifest, ManifestPart, Tip
@@ -156,3 +157,11 @@ class SnapshotWriter:
         manifest = image._replace(chain=tip.chain, hole=None)
         await self._bench.store.put(archive.object_name(place, tip.last, SNAPSHOT), archive.encode_manifest(manifest))
         return manifest
+
+    async def discard(self) -> None:
+        """Remove the parts of an unfinished snapshot, unless another node has finished the same one meanwhile."""
+        store, name = self._bench.store, partial(archive.object_name, self._place, self._tip.last)
+        for part in self._parts:
+            if await store.get(name(SNAPSHOT)) is not None:
+                return
+            await store.remove(name(part.suffix))

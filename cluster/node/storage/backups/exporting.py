@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import gzip
 import hashlib
-from base64 import b32encode, b64encode
+from base64 import b64encode
 from collections.abc import AsyncIterator
 from typing import Any
 
 from cluster.api.export_filters import ExportFilter
-from cluster.api.transfers import export_folder
+from cluster.api.transfers import data_key
 from cluster.core.backups.tasks import ExportItems, TaskFailed, bucket_prefix
 from cluster.core.items import Encrypted, image_body, image_size, image_stamp
 from cluster.node.rpc import RpcError
@@ -132,10 +132,7 @@ class _DataFiles:
         bench, export = self._bench, self._task.export
         data = await bench.compute(lambda: gzip.compress(b"".join(self._lines), 3, mtime=0))
         md5 = await bench.compute(lambda: hashlib.md5(data, usedforsecurity=False))
-        unique = hashlib.sha256(f"{export['ExportArn']} {self._task.leaf.group} {len(self._written)}".encode())
-        name = b32encode(unique.digest()).decode().lower()[:26]
-        folder = export_folder(export).rpartition("/")[0] if self._view else export_folder(export)
-        key = f"{folder}/data/{name}.{'ion' if self._ion else 'json'}.gz"
+        key = data_key(export, self._task.leaf.group, len(self._written))
         await bench.store.put(f"{bucket_prefix(bench.cluster, export['TableArn'], export['S3Bucket'])}/{key}", data)
         sums = {"md5Checksum": b64encode(md5.digest()).decode(), "etag": md5.hexdigest()}
         self._written.append({"itemCount": len(self._lines), **sums, "dataFileS3Key": key})

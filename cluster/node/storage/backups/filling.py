@@ -86,6 +86,7 @@ class _Filling:
                 machine.stage(key, found.get(key), image)
             machine.write([(FILLED, count.to_bytes(8))])
 
+        await term.until_may_grow()
         await term.until_room()
         await term.until(lambda: machine.outbox is None or not machine.outbox.full, LOOK_S)
         if machine.locked:

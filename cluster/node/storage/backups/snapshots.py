@@ -21,6 +21,7 @@ from cluster.core.splits.lineage import Range, ancestry
 from cluster.node.storage.backups.archived_log import ArchivedLog, Page, SnapshotWriter
 from cluster.node.storage.backups.replay import Replay
 from cluster.node.storage.backups.workbench import Listing, Workbench
+from cluster.world import ObjectStoreFull
 
 LOG_SHARE = 1.0
 """Of the last snapshot's size: so much log makes the next one due."""
@@ -54,8 +55,9 @@ async def _tend_all(bench: Workbench, task: TendLog) -> Listing:
     backlog = reduce(Backlog.plus, segments, _after(bench, base))
     if backlog.is_due(task.keep_ms):
         wall_ms = max(manifest.ended_ms for manifest in (*segments, base) if manifest is not None)
-        backlog = _after(bench, await _snapshot(bench, task, log.place, segments[-1], wall_ms))
-        log = await _open(bench, task.family, task.leaf)
+        if (made := await _snapshot(bench, task, log.place, segments[-1], wall_ms)) is not None:
+            backlog = _after(bench, made)
+            log = await _open(bench, task.family, task.leaf)
     whole_ms = max((image.ended_ms for image in await log.images()), default=0)
     async for snapshot, _ in log.bases(end):
         if 0 < snapshot.ended_ms <= task.keep_ms:
@@ -78,12 +80,20 @@ def _after(bench: Workbench, base: Manifest | None) -> Backlog:
     return Backlog(archive.ORIGIN if base is None else archive.tip_after(base), enough)
 
 
-async def _snapshot(bench: Workbench, task: TendLog, place: ChainOwner, last: Manifest, wall_ms: int) -> Manifest:
+async def _snapshot(
+    bench: Workbench, task: TendLog, place: ChainOwner, last: Manifest, wall_ms: int
+) -> Manifest | None:
+    """Write a snapshot behind the segment ``last``. None if it does not fit: expired log is deleted all the same."""
     upto = {split.parent.group: split.slot for split in task.family.splits} | {place.group: last.last}
     writer = SnapshotWriter(bench, place, archive.tip_after(last))
-    async for page in Replay(bench, task.family, task.leaf, Cut(upto)).rows():
-        await writer.add(page)
-    made = await writer.finish(wall_ms)
+    try:
+        async for page in Replay(bench, task.family, task.leaf, Cut(upto)).rows():
+            await writer.add(page)
+        made = await writer.finish(wall_ms)
+    except ObjectStoreFull as error:
+        await writer.discard()
+        bench.world.event("snapshot-failed", group=place.group, why=str(error))
+        return None
     bench.world.event("snapshot-archived", group=place.group, slot=made.last, rows=made.entries, bytes=_size(made))
     return made
 

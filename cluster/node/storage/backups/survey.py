@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.core.archive import ChainOwner, Damaged, Manifest
+from cluster.core.archive import SEGMENT_BYTES, ChainOwner, Damaged, Manifest
 from cluster.core.backups.cut import Cut, Trail, close, hidden_commits, in_progress
 from cluster.core.backups.tasks import AWAY, FindCut, TaskFailed
 from cluster.core.partition import entry_kinds
@@ -84,8 +84,16 @@ class Survey:
             if group.group not in self._task.barriers and not log.firsts:
                 raise Damaged(f"the log of partition {group.group} is not in the archive")
             if bench.world.now() > deadline:
+                await self._check_room()
                 raise TaskFailed(AWAY, f"the log of partition {group.group} is not archived yet")
             await bench.world.sleep(ARCHIVED_LOOK_S)
+
+    async def _check_room(self) -> None:
+        """Raise :class:`~cluster.world.ObjectStoreFull` unless the archive takes an object as large as any segment.
+        Only the nodes that upload the log would otherwise know that waiting for it is in vain."""
+        store, name = self._bench.store, self._bench.scratch_name()
+        await store.put(name, bytes(2 * SEGMENT_BYTES))
+        await store.remove(name)
 
     async def _base(self, trail: Trail, log: ArchivedLog) -> Manifest | None:
         group = log.place.group

@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.core.archive import ChainOwner, Damaged
 from cluster.core.backups import tasks
-from cluster.core.backups.tasks import AWAY, DAMAGED, FORGOTTEN_AFTER_S, TaskFailed, TaskState
+from cluster.core.backups.tasks import AWAY, DAMAGED, FORGOTTEN_AFTER_S, FULL, NO_ROOM, TaskFailed, TaskState
 from cluster.node import calls
 from cluster.node.replicas.pacing import Pacer
 from cluster.node.replicas.partitions import Partitions
@@ -25,7 +25,7 @@ from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.archived_log import ArchivedLog
 from cluster.node.storage.backups.workbench import Listing, Workbench
 from cluster.node.storage.keyring import Keyring
-from cluster.world import ObjectFailed, ObjectStore
+from cluster.world import ObjectFailed, ObjectStore, ObjectStoreFull
 
 ANSWER_AFTER_S = 0.5
 CLOCK_WAIT_S = 1.5
@@ -181,6 +181,8 @@ class BackupWorker:
         try:
             async with self._room[urgent]:
                 running.ended = TaskState(True, await self.carry_out(running.bench, running.task), 1.0)
+        except ObjectStoreFull:
+            running.ended = TaskState(code=FULL, problem=NO_ROOM)
         except ObjectFailed as error:
             running.ended = TaskState(code=AWAY, problem=f"the archive does not answer: {error}")
         except Damaged as error:

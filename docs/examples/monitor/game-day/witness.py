@@ -47,7 +47,7 @@ def watch(*names):
 def probers():
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):
-            if b"canaries.services.driver" in path.read_bytes():
+            if b"canaries.driver" in path.read_bytes():
                 yield int(path.parent.name)
 
 

@@ -80,6 +80,7 @@ def serve(query, cached):
             except Exception as error:
                 status, body = 500, type(error).__name__
                 count("shop_errors_total")
+                self.log_error("%s failed: %r", self.path, error)
             count("shop_requests_in_progress", -1)
             self.answer(status, json.dumps(body))
 

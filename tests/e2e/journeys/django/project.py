@@ -3,6 +3,8 @@
 import os
 
 SECRET_KEY = "only-for-this-test"
+# The usual hasher takes over a second of processor time, so on a busy host a login would run into its timeout.
+PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 ALLOWED_HOSTS = ["*"]
 ROOT_URLCONF = "addresses"
 STATIC_URL = "/static/"

@@ -28,12 +28,16 @@ for module, names in MISSING.items():
             module.__all__.remove(name)
 
 
+def is_hidden(path):
+    return f"{path}/".startswith(("/proc/", "/sys/", "/dev/shm/"))
+
+
 class Hiding:
     def __init__(self, real):
         self.real = real
 
     def __call__(self, *more, **named):
-        if more and f"{more[0]}/".startswith(("/proc/", "/sys/", "/dev/shm/")):
+        if more and is_hidden(more[0]):
             raise FileNotFoundError(2, "No such file or directory", str(more[0]))
         return self.real(*more, **named)
 
@@ -41,3 +45,4 @@ class Hiding:
 for name in ("open", "stat", "lstat", "listdir", "scandir", "readlink"):
     setattr(os, name, Hiding(getattr(os, name)))
 builtins.open = io.open = Hiding(open)
+os.access = lambda path, *more, real=os.access, **named: not is_hidden(path) and real(path, *more, **named)

@@ -14,8 +14,8 @@ def main():
     from chaos.faults.registry import faults
     from chaos.machines.agent.targetops.inside import wait_until
     from chaos.nemesis.nemesis import Nemesis
-    from chaos.systems.external.locks import occupied
-    from chaos.systems.external.resolve import find
+    from chaos.systems.locks import occupied
+    from chaos.systems.resolve import find
 
     with occupied(find(Path("/srv/targets.yaml"), Variables({})).record, "a test") as machine:
         nemesis = Nemesis(machine, 300)

@@ -1,0 +1,83 @@
+"""Checks the tokens that let a user read the dashboard, or change something through it.
+
+Each right has a token of its own.
+"""
+
+from __future__ import annotations
+
+import hmac
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from urllib.parse import urlsplit
+
+from starlette.requests import Request
+
+from canaries.metrics.server import names_loopback
+from reports.rundir.entries import Mark
+
+ABORT_HEADER: Final = "x-abort-token"
+ENTRY_HEADER: Final = "x-entry-token"
+"""Headers of our own: no form can send them, and no script of another site without a permission that we never give."""
+
+
+class Refused(Exception):
+    """The dashboard has rejected a request; carries the HTTP status and a message for the user."""
+
+    def __init__(self, status: int, why: str) -> None:
+        super().__init__(why)
+        self.status = status
+
+
+class Access(NamedTuple):
+    """The access tokens of one live page. Each ``admit`` method raises :class:`Refused`."""
+
+    read: str
+    abort: str | None = None
+    entry: str | None = None
+    marks: Sequence[Mark] = ()
+    """What the ``entry`` token may add to a drill's timeline."""
+    public_url: str = ""
+    """Where a reverse proxy or a tunnel offers the page."""
+
+    def admit_reader(self, request: Request) -> None:
+        host = request.headers.get("host", "")
+        if not names_loopback(host) and not self._is_public(host):
+            names = "the names 127.0.0.1 and localhost, and that of --public-url"
+            raise Refused(403, f"This page is only served under {names}.")
+        if not _matches(_read_token_of(request), self.read):
+            raise Refused(403, "The token is missing or wrong: open the whole URL that blackstart prints.")
+
+    def admit_abort(self, request: Request) -> None:
+        if self.abort is None:
+            raise Refused(403, "This dashboard only reads. Start it with --allow-abort.")
+        if not self._is_own_site(request):
+            raise Refused(403, "Another site cannot abort a run.")
+        if not _matches(request.headers.get(ABORT_HEADER, ""), self.abort):
+            raise Refused(403, "The abort token is missing or old: open the second URL that blackstart printed.")
+
+    def admit_entry(self, request: Request) -> None:
+        if self.entry is None:
+            raise Refused(403, "This page only reads. The run of a drill prints the players' URL.")
+        if not self._is_own_site(request):
+            raise Refused(403, "Another site cannot add to the timeline.")
+        if not _matches(request.headers.get(ENTRY_HEADER, ""), self.entry):
+            raise Refused(403, "The token for entries is missing or old: use the whole URL, with what follows its #.")
+
+    def _is_public(self, host: str) -> bool:
+        """Proxies differ in whether they pass the port on."""
+        return bool(self.public_url) and host.lower().partition(":")[0] == urlsplit(self.public_url).hostname
+
+    def _is_own_site(self, request: Request) -> bool:
+        own = f"http://{request.headers['host']}"
+        origin = request.headers.get("origin", own)
+        is_public = self._is_public(origin.partition("://")[2])
+        return (origin == own or is_public) and request.headers.get("sec-fetch-site", "same-origin") == "same-origin"
+
+
+def _read_token_of(request: Request) -> str:
+    scheme, _, value = request.headers.get("authorization", "").partition(" ")
+    return request.query_params.get("token") or (value.strip() if scheme.lower() == "bearer" else "")
+
+
+def _matches(offered: str, token: str) -> bool:
+    return hmac.compare_digest(offered.encode(), token.encode())

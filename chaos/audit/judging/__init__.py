@@ -1,0 +1,1 @@
+"""The last phase of an audit: turns the evidence of the plays into findings."""

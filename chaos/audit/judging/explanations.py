@@ -1,0 +1,279 @@
+"""Explains a finding: picks the lines of the logs that bear on it, and the usual remedy. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Container, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from chaos.audit.data.purposes import CACHE_LABEL
+from chaos.audit.model import Layout
+from chaos.audit.planning.series import RECREATE, UNREACHABLE, Experiment
+from chaos.machines.docker.sharing import Inspected
+from reports.audit.result import WITHOUT_FAULT
+from reports.rundir.logs import COLOUR, shape_of
+
+LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240
+TELLING = re.compile(
+    r"error|exception|fatal|panic|emerg|crit|refused|fail|timed? ?out|corrupt|malformed|no space|cannot|can't|unable"
+    r"|lost|harakiri on|not properly shut down|recovery|will be initialized|initializing database|keys loaded",
+    re.IGNORECASE,
+)
+NOISE = re.compile(
+    r"^\s|^Traceback|^During handling|^The above exception|^\(Background on|\" [1-3]\d\d\b|overcommit|\"s\":\"I\""
+)
+"""The frames of a traceback, which its last line sums up; requests that have succeeded; and what stores print only as
+information."""
+
+
+def log_excerpt(
+    logs: Mapping[str, str], services: Iterable[str], usual: Container[str] = (), *, or_else_the_end: bool = False
+) -> str:
+    """The telling lines of some services, in their order, without those whose shape is ``usual``.
+
+    ``or_else_the_end`` adds the first service's last line, or several if none is telling.
+    """
+    excerpt: list[str] = []
+    for number, service in enumerate(dict.fromkeys(services)):
+        lines = _lines_of(logs.get(service, ""))
+        shown = [line for line in _alarming(lines) if shape_of(line) not in usual]
+        if or_else_the_end and not number:
+            shown = [*shown, *lines[-1:]] if shown else lines
+        excerpt += [f"{service} | {_cut(line)}" for line in _last_distinct(shown)]
+    return "\n".join(excerpt[:LINES_MAX])
+
+
+def usual_shapes(output: str) -> frozenset[str]:
+    """For :func:`log_excerpt`, from what a service has printed without a fault."""
+    return frozenset(map(shape_of, _alarming(_lines_of(output))))
+
+
+def _lines_of(output: str) -> list[str]:
+    return [line for line in COLOUR.sub("", output).splitlines() if line.strip()]
+
+
+def _alarming(lines: list[str]) -> list[str]:
+    return [line for line in lines if TELLING.search(line) and not NOISE.search(line)]
+
+
+def _cut(line: str) -> str:
+    """A long line, as in JSON, around its last telling word."""
+    ends = [match.end() for match in TELLING.finditer(line)]
+    begin = max(0, max(ends, default=0) - LINE_CHARACTERS * 3 // 4)
+    if len(line) <= LINE_CHARACTERS or not begin:
+        return line[:LINE_CHARACTERS]
+    return "…" + line[begin : begin + LINE_CHARACTERS]
+
+
+def _last_distinct(lines: list[str]) -> list[str]:
+    by_shape: dict[str, str] = {}
+    for line in lines:
+        shape = shape_of(line)
+        by_shape.pop(shape, None)
+        by_shape[shape] = line
+    return list(by_shape.values())[-LINES_A_SERVICE:]
+
+
+class Case(NamedTuple):
+    """The facts about an audit's finding from which its remedy is chosen. ``service`` is the one that its id names."""
+
+    kind: str
+    service: str
+    what: str
+    log: str
+    experiment: Experiment
+    has_restart_policy: bool
+
+
+def services_to_quote(case: Case, layout: Layout) -> list[str]:
+    """The services whose logs may explain a finding, the most likely first."""
+    callers = sorted(caller for caller, name in layout.links if name == case.service)
+    if case.kind in ("down", "corrupt", "ephemeral"):
+        return [case.service]
+    if case.kind == "loss":
+        return [case.service, *callers]
+    if case.kind in ("hang", "cache"):
+        return callers
+    return [*callers, *(name for name, service in layout.services.items() if service.store is None)]
+
+
+def remedy_for(case: Case, layout: Layout) -> str:
+    """The usual remedy; empty if there is none."""
+    if case.service == WITHOUT_FAULT:
+        return REMEDIES_WITHOUT_FAULT.get(case.kind, "")
+    if case.kind == "down":
+        return _for_down(case)
+    if case.kind in ("loss", "ephemeral"):
+        remedy = _for_loss(case, layout) if case.kind == "loss" else _for_ephemeral(case, layout)
+        store = layout.store_of(case.service)
+        if store is not None and store.purpose and not store.is_queue:
+            remedy += f" If {case.service} is only a cache, label it {CACHE_LABEL}=true."
+        return remedy.strip()
+    if case.kind == "recovery" and re.search(r"HTTP 3\d\d to ", case.what):
+        return "If that is an installer, keep what the setup writes in a named volume, and sync it."
+    if case.kind == "recovery" and len(layout.services) == 1:
+        return ""  # the usual one is about its callers
+    remedy = REMEDIES[case.kind].format(service="a dependency" if case.service == "all" else case.service)
+    return " ".join([remedy, *_timeout_settings(case, layout)]) if case.kind == "hang" else remedy
+
+
+REMEDIES = {
+    "corrupt": "Keep SQLite's journal on (journal_mode=WAL or DELETE), and do not set synchronous=OFF.",
+    "duplicate": "Let no proxy or client repeat a write by itself, or give each write an idempotency key.",
+    "recovery": "Replace connections to {service} that have failed, and look its address up again for new ones.",
+    "overload": "Bound the queue of waiting requests, and drop those whose clients have given up.",
+    "late": "",
+    "hang": "Give calls to {service} a timeout, both for connecting and for the answer, and limit their retries.",
+    "cache": "Treat an error of {service} like a miss.",
+}
+REMEDIES_WITHOUT_FAULT = {
+    "loss": "Look for writes that overwrite each other, and for errors that are ignored.",
+    "duplicate": "Store each write once. If the list shows two records of one write, narrow its 'items'.",
+}
+BY_SYMPTOM = {
+    r"takes no jobs|does not poll": "Let the worker connect again after an error, or exit so that it is restarted.",
+    r"s to come back": "Shorten its start, or raise --recovery if that time is acceptable.",
+    r"host not found in upstream": "Let the proxy look names up while it runs: in nginx, a resolver and a variable.",
+    r"(?i)already running|running already|\.(pid|lock)\b.*exists": "Hold a lock that the kernel frees, as with flock, "
+    "or keep the file on a tmpfs.",
+}
+"""For a service that stays down, by a pattern for the finding or its log."""
+
+
+class Software(NamedTuple):
+    """A known framework or proxy: how to recognize it in a service, and which settings are its timeouts."""
+
+    program: str
+    """A pattern for its image or its command."""
+    variable: str
+    timeouts: str
+    is_proxy: bool = False
+    gives_up: bool = False
+    """Whether it has a timeout by default."""
+
+
+SOFTWARE = {
+    "Django": Software(
+        r"django|manage\.py",
+        "DJANGO_SETTINGS_MODULE",
+        "connect_timeout in the OPTIONS of DATABASES, socket_timeout for Redis, and a limit for whole requests, "
+        "such as uWSGI's harakiri or the --timeout of Gunicorn's sync workers",
+    ),
+    "Rails": Software(
+        r"rails",
+        "RAILS_ENV",
+        "connect_timeout in database.yml, with read_timeout for MySQL, and the service_timeout of rack-timeout",
+    ),
+    "PHP": Software(
+        r"php",
+        "PHP_VERSION",
+        "default_socket_timeout, mysqlnd.net_read_timeout or PHP-FPM's request_terminate_timeout; "
+        "max_execution_time does not count waiting",
+    ),
+    "Traefik": Software(
+        r"traefik",
+        "TRAEFIK_PROVIDERS_DOCKER",
+        "dialTimeout and responseHeaderTimeout in the forwardingTimeouts of its serversTransport",
+        is_proxy=True,
+    ),
+    "nginx": Software(
+        r"nginx|openresty",
+        "NGINX_VERSION",
+        "proxy_connect_timeout and proxy_read_timeout, or those of fastcgi_ or uwsgi_; each is 60 s by default",
+        is_proxy=True,
+        gives_up=True,
+    ),
+}
+"""Frameworks first: an application's image may also have a proxy."""
+
+
+def software_in(image: str, container: Inspected) -> str:
+    """The key in ``SOFTWARE`` of what a container runs; empty for anything else."""
+    # Later arguments may name other services.
+    arguments = (container["Args"] or [])[:1]
+    program = " ".join([image.rpartition("/")[2], container["Path"], *arguments]).lower()
+    for name, software in SOFTWARE.items():
+        if re.search(rf"\b({software.program})(?![a-z])", program):
+            return name
+    # Second, because services often share their variables.
+    variables = {entry.partition("=")[0] for entry in container["Config"].get("Env") or ()}
+    return next((name for name, software in SOFTWARE.items() if software.variable in variables), "")
+
+
+def _callers(case: Case, layout: Layout) -> dict[str, str]:
+    """The callers of a service that requests hang on, each with its software if that is recognised."""
+    callers = {caller for caller, name in layout.links if name == case.service}
+    if case.experiment.caller:
+        callers = {case.experiment.caller}
+    software = {}
+    for caller in sorted(callers & layout.services.keys()):
+        name = layout.services[caller].software
+        # What calls a store is the application behind the proxy in that container.
+        is_hidden = name and SOFTWARE[name].is_proxy and layout.store_of(case.service)
+        software[caller] = "" if is_hidden else name
+    return software
+
+
+def _timeout_settings(case: Case, layout: Layout) -> Iterator[str]:
+    for caller, name in _callers(case, layout).items():
+        if name:
+            yield f"In {caller} ({name}), set {SOFTWARE[name].timeouts}."
+
+
+def is_minor(case: Case, layout: Layout) -> bool:
+    """Whether a finding is a hang of proxies alone, which by default give up after a minute."""
+    software = _callers(case, layout).values()
+    return case.kind == "hang" and bool(software) and all(name and SOFTWARE[name].gives_up for name in software)
+
+
+def _for_down(case: Case) -> str:
+    for pattern, remedy in BY_SYMPTOM.items():
+        if re.search(pattern, f"{case.what}\n{case.log}"):
+            return remedy
+    if "has exited" in case.what and not case.has_restart_policy:
+        return f"Give {case.service} 'restart: unless-stopped', or let it wait for what it needs."
+    if case.experiment.service == case.service and case.experiment.fault in ("power-off", "disk-full"):
+        return "Write a file under another name, sync it, and then rename it."
+    return ""
+
+
+def _for_loss(case: Case, layout: Layout) -> str:
+    store, fault = layout.store_of(case.service), case.experiment.fault
+    if fault == "disk-full":
+        return "Check the result of each write, sync and close, and report an error if the disk is full."
+    if fault in UNREACHABLE:
+        return f"Report an error, or try again, if {case.service} does not confirm a write."
+    if case.experiment == RECREATE:
+        return "Store a write before acknowledging it, instead of keeping it in a buffer."
+    if store is not None and store.persistence.unsafe:
+        return ""  # the finding has the settings, and what the safe ones change
+    if any(worker == case.service for worker, _ in layout.consumers):
+        return "Acknowledge a job only after it is done, and let the queue hand out again what is not acknowledged."
+    if store is not None:
+        return (
+            "Let the application wait until a write is in the store's journal on disk, and report an error otherwise."
+        )
+    if case.experiment.fault == "power-off":
+        return _for_unsynced(case, layout)
+    return "Store a write before acknowledging it, and report an error if that fails."
+
+
+def _for_unsynced(case: Case, layout: Layout) -> str:
+    disk = case.experiment.disk(layout)
+    if disk is not None and disk.databases:
+        # With a rollback journal and FULL, the journal's removal is not synced, and it undoes the last commit.
+        return "In SQLite, set synchronous=EXTRA, or journal_mode=WAL with synchronous=FULL."
+    return "Sync a file and its directory before acknowledging the write."
+
+
+def _for_ephemeral(case: Case, layout: Layout) -> str:
+    store = layout.store_of(case.service)
+    paths = layout.undeclared.get(case.service)
+    if store is not None and paths:
+        return f"Mount a named volume at {paths[0]}."
+    if store is not None:
+        return "Its directory is on a volume. If the store names its data after the host, give it a fixed hostname."
+    if paths:
+        return f"Mount a named volume at {posixpath.dirname(paths[0])}, or move the file to one that is mounted."
+    return "Keep the data on a named volume."

@@ -1,0 +1,142 @@
+"""Decides from several plays of one experiment whether a suspect is a finding, cleared, or still open. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from blackstart.excuses import Excuse, Excused
+from chaos.audit.judging.analysis import Analysis, Suspect
+from chaos.audit.planning.series import LOST_PERCENT, Experiment
+from reports.checkers.application_writes import UNLISTED
+from reports.phrases import counted
+
+REPLAYS_MAX = 2
+FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
+"""The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
+EXPOSED_WRITES_MIN = 40
+"""With two replicas, each write is hit with a probability of 0.15, so all are missed with one of 0.85 ** 40: 0.15 %."""
+LONGER_FAULT_S = (60.0, 300.0)
+"""How much longer responses are lost in a second play, at least and at most."""
+
+
+class Sighting(NamedTuple):
+    """A suspected weakness, paired with one play of an experiment that has shown it."""
+
+    suspect: Suspect
+    play: Analysis
+
+
+class Record:
+    """Weighs the ``plays`` of an experiment, in their order, to decide whether one suspected weakness is a finding."""
+
+    def __init__(self, suspect_id: str, plays: Sequence[Analysis]) -> None:
+        self.plays = [play for play in plays if not play.trouble]
+        self.sightings: list[Sighting] = []
+        for play in self.plays:
+            for suspect in play.suspects:
+                if suspect.id == suspect_id:
+                    self.sightings.append(Sighting(suspect, play))
+        self._conclusive = [sighting for sighting in self.sightings if sighting.suspect.conclusive]
+        self.best = (self._conclusive or self.sightings)[-1]
+        """The sighting to show."""
+        # Plays that proved nothing count here, or the audit might never end.
+        first_seen = plays.index(self.sightings[0].play)
+        self._replays = plays[first_seen + 1 :]
+
+    @property
+    def frequency(self) -> str:
+        return f"{len(self.sightings)} of {len(self.plays)} plays"
+
+    def is_finding(self) -> bool:
+        if self.best.suspect.kind in FACTS:
+            return bool(self._conclusive)
+        return bool(self._conclusive) and len(self.sightings) >= 2
+
+    def needs_replay(self) -> bool:
+        if self.is_finding() or self.clearance():
+            return False
+        return len(self._replays) < REPLAYS_MAX
+
+    def clearance(self) -> Excused | None:
+        """Why the suspect is none: it was seen only in plays that were too short, and a longer one explains it."""
+        if self._conclusive:
+            return None
+        suspect, play = self.sightings[-1]
+        for later in self.plays[self.plays.index(play) + 1 :]:
+            if suspect.kind == "hang" and later.shows_timeouts(suspect.affected):
+                return Excuse.LATE_TIMEOUT.of(f"{suspect.what} Under a longer fault, a timeout ends them")
+            took_s = later.recovery_s()
+            # A play that recovers much sooner does not explain why the other one had not.
+            if suspect.lasting and took_s is not None and took_s > play.seen.waited_s / 2:
+                return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another play, recovery took {took_s:g} s")
+        return None
+
+
+def records_of(plays: Sequence[Analysis]) -> list[Record]:
+    """The record of each suspect that the plays have raised."""
+    ids = []
+    for play in plays:
+        if not play.trouble:
+            ids += [suspect.id for suspect in play.suspects]
+    return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]
+
+
+def unchecked_writes(plays: Sequence[Analysis]) -> str:
+    """Why none of the plays that have shown something else could judge the load's writes; empty if one could."""
+    reasons = [play.unchecked_writes for play in plays if not play.trouble]
+    return reasons[-1] if reasons and all(reasons) else ""
+
+
+def without_a_list(plays: Sequence[Analysis]) -> str:
+    """Why lost responses could not have shown a duplicate, however many writes there were; empty if they could."""
+    if plays[0].experiment.fault != "response-lost":
+        return ""
+    checks = [play.seen.journey for play in plays if play.seen.journey and not play.trouble]
+    judged = [check for check in checks if check.looked_at and check.result != "unknown"]
+    if judged and all(check.counts.get(UNLISTED) == check.looked_at for check in judged):
+        return "no write was tested for duplicates; give the journey a 'list' that shows its writes"
+    if any(2 * check.counts.get(UNLISTED, 0) > check.looked_at for check in judged) and too_few_writes(plays):
+        return "most writes were not tested for duplicates; give each journey a 'list' with all its pages"
+    return ""
+
+
+def too_few_writes(plays: Sequence[Analysis]) -> str:
+    """Why lost responses may have hit only reads, or only writes that had not committed yet. Either is enough to
+    confirm the fault. Empty if that is unlikely."""
+    if plays[0].experiment.fault != "response-lost":
+        return ""
+    exposed: Counter[str] = Counter()
+    for play in plays:
+        if not (play.trouble or play.unchecked_writes):
+            for journey, writes in play.seen.exposed_writes.items():
+                exposed[journey] += writes * play.experiment.lost_percent // LOST_PERCENT
+    for journey, writes in exposed.items():
+        if writes < EXPOSED_WRITES_MIN:
+            shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
+            if plays[-1].experiment.lost_percent != LOST_PERCENT:
+                return f"too few writes of {journey} got as far as their commit, even when fewer responses were lost"
+            return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
+    return ""
+
+
+def aimed_at_commits(play: Analysis) -> Experiment:
+    """The second play of ``response-lost``, after one with too few writes.
+
+    If a share p of the responses is lost, a write of n round trips reaches its commit with a probability of
+    (1 - p) ** (n - 1). So the first play gives n, and most commits lose their response with p = 1 / n.
+    """
+    seen, (least_s, most_s) = play.seen, LONGER_FAULT_S
+    journey = min(seen.exposed_writes, key=seen.exposed_writes.__getitem__, default="")
+    attempted = seen.attempted_writes.get(journey, 0)
+    if not attempted:
+        return play.experiment._replace(longer_s=least_s)
+    stored_share = max(seen.exposed_writes[journey], 0.5) / attempted
+    round_trips = 1 + math.log(stored_share, 1 - LOST_PERCENT / 100)
+    percent = min(LOST_PERCENT, round(100 / round_trips))
+    stored_a_second = attempted / (seen.healing_s - seen.injected_s) * (1 - percent / 100) ** (round_trips - 1)
+    # Half as long again, since all this is estimated from few writes.
+    needed_s = 1.5 * EXPOSED_WRITES_MIN * LOST_PERCENT / percent / stored_a_second
+    return play.experiment._replace(longer_s=min(max(least_s, round(needed_s)), most_s), lost_percent=percent)

@@ -1,0 +1,1 @@
+"""The third phase of an audit: plays the experiments on private copies, and collects their evidence."""

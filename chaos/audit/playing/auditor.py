@@ -1,0 +1,344 @@
+"""Plays an audit's experiments on one private copy, and repeats each until its answer is known."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+
+from blackstart.errors import Interrupted
+from blackstart.excuses import Excuse, Excused
+from chaos.audit.data import stores
+from chaos.audit.data.store_discovery import connect
+from chaos.audit.judging.analysis import Analysis, Suspect, loss_id
+from chaos.audit.judging.findings import Findings, unsafe_settings
+from chaos.audit.judging.observations import (
+    FACTS,
+    Record,
+    aimed_at_commits,
+    records_of,
+    unchecked_writes,
+    without_a_list,
+)
+from chaos.audit.judging.routes import Observation
+from chaos.audit.model import Store
+from chaos.audit.planning.playbooks import AFTER_S
+from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
+from chaos.audit.playing.alerting import add_grade
+from chaos.audit.playing.runner import Runner
+from chaos.audit.playing.scheduler import Turns
+from chaos.audit.rehearsals.examining import examine
+from reports.audit.result import Audit, Finding, Untested
+from reports.phrases import listed
+
+SHORT_WAIT_S = 10.0
+CUTS_MAX = 6
+"""A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
+CUTS_UNDER_JOURNEYS = 3
+"""For data of which it is not known how it is synced."""
+TIMED = ("overload", "late")
+"""The kinds of finding that a neighbour can cause even if it leaves some processor time."""
+OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
+"""The kinds that no neighbour excuses."""
+
+
+class Auditor:
+    """Plays and repeats experiments on one private copy, and adds what they show to the audit's ``result``.
+
+    ``found`` is told of each new finding at once.
+    """
+
+    requires_alerts = False
+    """Whether harm that no alert notices is a finding."""
+
+    def __init__(
+        self, runner: Runner, result: Audit, recovery_s: float, found: Callable[[Finding], None], turns: Turns
+    ) -> None:
+        self._runner = runner
+        self._layout = runner.layout
+        self._result = result
+        self._findings = Findings(result, runner.layout, self._files)
+        self._recovery_s = recovery_s
+        self._found = found
+        self._turns = turns
+        self._alone = False
+        """Whether the present experiment has the machine to itself."""
+        self._damaged = False
+        """Whether the copy must be replaced before the next play."""
+        self._unverified = False
+        """Whether a play has looked at only a part of the copy."""
+
+    def _files(self, experiment: Experiment) -> tuple[str, str]:
+        playbook, targets = (str(path.relative_to(self._runner.directory)) for path in self._runner.files(experiment))
+        return playbook, targets
+
+    def examine(self, experiment: Experiment) -> None:
+        """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
+        if experiment.alerts:
+            self._examine_alerts(experiment)
+            return
+        if experiment in REHEARSALS:
+            self._examine_rehearsal(experiment)
+            return
+        began = time.monotonic()
+        self._alone = False
+        plays = self._play(experiment, self._first_wait_s(experiment))
+        try:
+            self._cut_often_enough(experiment, plays)
+            if (
+                self._may_show_more(plays)
+                and not without_a_list(plays)
+                and (why := self._findings.too_few_writes(plays))
+            ):
+                self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
+                plays += self._play(aimed_at_commits(plays[-1]), self._first_wait_s(experiment))
+            while self._turns.has_time() and (unsettled := self._unsettled(plays)):
+                ids = listed([record.best.suspect.id for record in unsettled])
+                self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
+                plays += self._replay(plays, [record.best.suspect for record in unsettled])
+            if self._may_show_more(plays) and (why := unchecked_writes(plays)):
+                self._runner.sandbox.say(f"playing {experiment.name} again: {why}")
+                self._damaged = True  # as after a limit on logins
+                plays += self._play(experiment, self._first_wait_s(experiment))
+        finally:
+            with self._turns.result:
+                outcome, new = self._findings.settle(plays)
+        if any(suspect.kind == "loss" for play in plays for suspect in play.suspects):
+            self._explain_loss(experiment)
+        outcome.seconds = round(time.monotonic() - began, 1)
+        for finding in new:
+            self._found(finding)
+
+    def _examine_alerts(self, experiment: Experiment) -> None:
+        """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
+        self._damaged |= not self._runner.is_fresh
+        self.repair()
+        with self._turns.take():
+            seen = self._runner.play(experiment, AFTER_S)
+        self._damaged = True
+        with self._turns.result:
+            finding = add_grade(self._result, experiment, seen, is_required=self.requires_alerts)
+        if finding is not None:
+            self._found(finding)
+
+    def _examine_rehearsal(self, experiment: Experiment) -> None:
+        """A surge has the machine to itself, since other copies would change what this one sustains."""
+        began = time.monotonic()
+        if experiment != UPGRADE_EXPERIMENT:  # which starts the copy afresh by itself
+            self.repair(experiment)
+        with self._turns.take(alone=experiment == SURGE_EXPERIMENT):
+            examination = examine(self._runner, experiment, self._recovery_s)
+        self._damaged = True
+        with self._turns.result:
+            if examination.outcome is not None:
+                examination.outcome.seconds = round(time.monotonic() - began, 1)
+                self._result.experiments.append(examination.outcome)
+            self._result.untested += examination.gaps
+            for finding in examination.findings:
+                self._result.add(finding)
+        for finding in examination.findings:
+            self._found(finding)
+
+    def repair(self, experiment: Experiment | None = None) -> None:
+        """Replace the copy if a play has spoilt it, or spoilt more than ``experiment`` can do without."""
+        needs_everything = experiment is not None and not experiment.uses_client(self._layout)
+        with self._turns.take():
+            if self._unverified and needs_everything and not self._damaged:
+                self._damaged, self._unverified = not self._runner.works(), False
+            if self._damaged:
+                self._runner.sandbox.say("starting the copy afresh")
+                self._runner.restart()
+                self._damaged = self._unverified = False
+
+    def _may_show_more(self, plays: Sequence[Analysis]) -> bool:
+        """Whether another play could close a gap. A project that stays broken would leave the same one."""
+        lasting = [record for record in records_of(plays) if record.best.suspect.lasting and record.is_finding()]
+        return self._turns.has_time() and not lasting
+
+    def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
+        latest = plays[-1]
+        experiment = latest.experiment
+        if latest.trouble or latest.unchecked_writes or self._findings.fails_with("loss", plays):
+            return False
+        if (known := self._loss_of(experiment)) is not None and not known.accepted:
+            return False
+        if latest.seen.writes is not None and latest.seen.writes.lost:
+            return False  # the store's own client has settled it
+        if unsafe_settings(experiment, self._layout):
+            return len(plays) < CUTS_MAX
+        return experiment.is_test_of_journeys(self._layout) and len(plays) < CUTS_UNDER_JOURNEYS
+
+    def _cut_often_enough(self, experiment: Experiment, plays: list[Analysis]) -> None:
+        """Add further power cuts to ``plays``, or else a gap."""
+        while self._may_have_missed_a_loss(plays):
+            latest, obstacle = plays[-1], "--budget has ended"
+            if self._turns.has_time():
+                plays += self._cut_again(experiment)
+                obstacle = plays[-1].trouble or plays[-1].unchecked_writes
+            if obstacle and not self._findings.fails_with("loss", plays):
+                why = f"{experiment.name} was not played often enough to show a rare loss: {obstacle}"
+                latest.untested.append(Untested(f"untested:{experiment.name}", why, blocks=True))
+                return
+
+    def _cut_again(self, experiment: Experiment) -> list[Analysis]:
+        """A store may sync ten times a second, which is sooner than most applications answer. So it gets a slow disk,
+        where the host can make one."""
+        if experiment.is_test_of_journeys(self._layout) and self._layout.store_of(experiment.service) is not None:
+            plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s, AFTER_S)
+            if not plays[-1].trouble:
+                return plays
+            self._runner.sandbox.say(f"playing {experiment.name} without a slow disk: {plays[-1].trouble}")
+        return self._play(experiment, self._recovery_s)
+
+    def _loss_of(self, experiment: Experiment) -> Finding | None:
+        with self._turns.result:
+            return self._findings.known(Suspect(loss_id(experiment), "", ()), experiment)
+
+    def _unsettled(self, plays: Sequence[Analysis]) -> list[Record]:
+        return [record for record in self._new_suspects(plays) if record.needs_replay()]
+
+    def _new_suspects(self, plays: Sequence[Analysis]) -> list[Record]:
+        with self._turns.result:
+            records = records_of(plays)
+            return [record for record in records if not self._findings.known(record.best.suspect, plays[0].experiment)]
+
+    def _full_wait_s(self, experiment: Experiment) -> float:
+        store = self._layout.store_of(experiment.service)
+        if store is not None and experiment.fault == "disk-full":
+            return self._recovery_s + stores.client_of(store.kind).disk_retry_s
+        return self._recovery_s
+
+    def _first_wait_s(self, experiment: Experiment) -> float:
+        """How long to wait for recovery at first. A play that recovers sooner ends sooner."""
+        with self._turns.result:
+            # Writes can be checked only once the store is back.
+            if experiment.writes or not self._findings.stays_broken_after(experiment):
+                return self._full_wait_s(experiment)
+            slowest_s = max((outcome.recovery_s or 0.0 for outcome in self._result.experiments), default=0.0)
+        short_s = SHORT_WAIT_S if experiment.service else 2 * SHORT_WAIT_S
+        return min(self._recovery_s, round(short_s + slowest_s))
+
+    def _analyse(self, experiment: Experiment, seen: Observation) -> Analysis:
+        return Analysis(experiment, self._layout, seen, self._runner.timeout_s, self._full_wait_s(experiment))
+
+    def _play(self, experiment: Experiment, recovery_s: float, after_s: float = AFTER_S) -> list[Analysis]:
+        """Play on a copy that works; if that proves nothing, once more, and then on a new one. Returns what counts."""
+        excused: list[Excused] = []
+        for attempt in range(3):
+            follows_writes = self._unverified
+            *earlier, analysis = self._play_undisturbed(experiment, recovery_s, after_s)
+            excused += analysis.excused
+            if not analysis.trouble:
+                break
+            self._damaged = attempt > 0 or follows_writes or analysis.seen.has_left_a_fault
+            if not self._turns.has_time():
+                break
+            self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
+            if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
+                # An earlier fault may have had a late effect, which a new copy hides.
+                why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
+                with self._turns.result:
+                    self._result.untested.append(Untested(f"untested:before:{experiment.name}", why, blocks=True))
+        analysis.excused = excused
+        return [*earlier, analysis]
+
+    def _play_undisturbed(self, experiment: Experiment, recovery_s: float, after_s: float) -> list[Analysis]:
+        """Play once; and if the other copies may have caused what that shows, once more without them."""
+        analysis = self._play_once(experiment, recovery_s, after_s)
+        if self._alone or not self._turns.are_shared:
+            return [analysis]
+        if analysis.trouble:
+            self._alone = analysis.seen.crowded
+            return [analysis]
+        suspects = [record.best.suspect for record in self._new_suspects([analysis])]
+        kinds = {suspect.kind for suspect in suspects}
+        is_fact = analysis.seen.is_final or not kinds.isdisjoint(OF_DATA)
+        may_be_a_neighbours = analysis.seen.crowded or not kinds.isdisjoint(TIMED)
+        if not kinds or is_fact or not may_be_a_neighbours:
+            return [analysis]
+        if not self._turns.has_time():
+            analysis.trouble = f"--budget has ended before it could be played without other copies. {suspects[0].what}"
+            return [analysis]
+        self._alone = True
+        self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
+        again = self._play_once(experiment, recovery_s, after_s)
+        repeated = {suspect.id for suspect in again.suspects}
+        if all(suspect.id in repeated for suspect in suspects):
+            return [analysis, again]
+        for suspect in suspects:
+            if suspect.id in repeated:
+                continue
+            again.excused.append(Excuse.SIDE_BY_SIDE.of(suspect.what))
+            if suspect.kind in FACTS and suspect.conclusive:
+                why = f"seen only beside other copies, which kept the processors busy: {suspect.what}"
+                again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
+        return [again]
+
+    def _play_once(self, experiment: Experiment, recovery_s: float, after_s: float) -> Analysis:
+        self.repair(experiment)
+        with self._turns.take(alone=self._alone):
+            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, after_s))
+        if analysis.suspects:
+            self._runner.add_log_files(analysis.seen)
+        self._damaged = analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy)
+        self._unverified |= experiment.writes
+        return analysis
+
+    def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> list[Analysis]:
+        """Play again, and for long enough if a play was too short for a suspect."""
+        experiment = plays[-1].experiment
+        too_short = [suspect for suspect in suspects if not suspect.conclusive]
+        if any(suspect.kind == "hang" for suspect in too_short):
+            experiment = experiment._replace(longer_s=experiment.longer_s + self._runner.timeout_s)
+        if not any(suspect.lasting for suspect in suspects):
+            return self._play(experiment, self._first_wait_s(experiment))
+        wait_s = self._full_wait_s(experiment)
+        # The playbook's probes see all routes together, and may end the wait although one is unwell.
+        unnoticed = any(suspect.kind in ("recovery", "overload") for suspect in suspects)
+        return self._play(experiment, wait_s, wait_s if unnoticed else AFTER_S)
+
+    def _explain_loss(self, experiment: Experiment) -> None:
+        """Add the store's unsafe settings to its finding, and if a client can show it, what the safe ones change."""
+        finding, store = self._loss_of(experiment), self._layout.store_of(experiment.service)
+        unsafe = unsafe_settings(experiment, self._layout)
+        if finding is None or store is None or not unsafe:
+            return
+        safe = [stores.made_safe(store.kind, setting) for setting in unsafe]
+        has = f"{experiment.service} has {listed(unsafe)}."
+        if not finding.detail:
+            finding.detail = has
+            finding.remedy = f"Set {listed(safe)}. {finding.remedy}".strip()
+        # A journey writes too seldom to show that nothing is lost.
+        if experiment.uses_client(self._layout) and self._turns.has_time():
+            with self._turns.take():
+                finding.detail = f"{has} {self._try_settings(experiment, store, safe)}"
+
+    def _try_settings(self, experiment: Experiment, store: Store, safe: list[str]) -> str:
+        """Play again with the settings that sync every write, and say what that changed."""
+        self._runner.sandbox.say(f"playing {experiment.name} again with {listed(safe)}")
+        self._damaged = True  # it no longer has the user's settings
+        try:
+            if not self._restart_safely(experiment.service, store):
+                return f"Its start script does not let the audit try {listed(safe)}."
+        except Interrupted:
+            raise
+        except Exception as error:  # each driver has its own
+            return f"Trying {listed(safe)} failed: {self._runner.sandbox.project.redact(str(error))}"
+        again = self._analyse(experiment, self._runner.play(experiment, self._recovery_s))
+        if again.seen.writes is None:
+            return f"The run with {listed(safe)} proved nothing."
+        with self._turns.result:
+            outcome = self._findings.record(again)
+        outcome.name = f"{experiment.name}:safe"
+        outcome.settings = safe
+        return f"With {listed(safe)}, {again.seen.writes.summary}."
+
+    def _restart_safely(self, name: str, store: Store) -> bool:
+        """Replace the copy by one whose store syncs every write. Returns whether that worked."""
+        sandbox = self._runner.sandbox
+        container = sandbox.containers()[name][0]
+        command = stores.safe_command(store.kind, container["Config"]["Cmd"] or [])
+        self._runner.restart({name: command} if command else {})
+        if connect(sandbox, name, store).persistence().unsafe:
+            connect(sandbox, name, store).sync_every_write()
+        # A new connection, because some settings apply only to later sessions.
+        return not connect(sandbox, name, store).persistence().unsafe

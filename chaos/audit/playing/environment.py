@@ -1,0 +1,48 @@
+"""Lets ordinary game days be planned and played on a private copy of a Compose project."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from pathlib import Path
+
+from chaos.audit.copy.handover import handed_over
+from chaos.audit.playing.runner import Runner
+from chaos.engine.environment import Environment
+from chaos.engine.game import GameDay, Listener
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
+from chaos.planning.prepare import Prepared
+
+
+class CopyEnvironment(Environment):
+    """The environment that plans and plays game days on a runner's private copy, with a target file that names it."""
+
+    def __init__(self, runner: Runner, targets: Path) -> None:
+        self._runner = runner
+        self._targets = targets
+        self._password: str | None = None
+
+    def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
+        prepared, self._password = self._runner.prepare(playbook, self._targets, seed, values)
+        return prepared
+
+    def game_day(
+        self,
+        prepared: Prepared,
+        options: RunOptions,
+        stop: StopRequest,
+        listener: Listener,
+        progress: Callable[[str, int, int], None],
+    ) -> GameDay:
+        return GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
+
+    def handed_over(self) -> AbstractContextManager[str]:
+        return handed_over(self._runner.sandbox)
+
+    @property
+    def starts_afresh(self) -> bool:
+        return True
+
+    def start_afresh(self) -> None:
+        self._runner.restart()

@@ -1,0 +1,416 @@
+"""Plays experiments on a private copy as ordinary game days, and collects their evidence."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from msgspec import structs
+
+from blackstart._shared.documents.variables import Variables, settings
+from blackstart.errors import InputError, Interrupted
+from blackstart.nodes import select
+from chaos.audit.controls.restarts import Restarts
+from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.data.files import databases_in
+from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
+from chaos.audit.data.log_files import LogFiles
+from chaos.audit.data.recreation import Recreation
+from chaos.audit.data.volumes import DATABASES_MAX
+from chaos.audit.data.workers import Workers
+from chaos.audit.discovery.startup import PATIENCE_S, Startup, usual_recovery_s
+from chaos.audit.judging.routes import Observation, Route
+from chaos.audit.load.journeys import Trials
+from chaos.audit.load.requesting import await_load, errors_at, redirects_at
+from chaos.audit.load.traffic import journeys_as_in
+from chaos.audit.model import Layout, Link, Traffic, role_of
+from chaos.audit.planning import playbooks
+from chaos.audit.planning.series import RECREATE, Experiment
+from chaos.audit.playing.aftermath import Aftermath
+from chaos.audit.playing.evidence import observe, routes_are_well
+from chaos.audit.rehearsals.playbooks import REHEARSED
+from chaos.audit.rehearsals.rehearsal import Rehearsal
+from chaos.audit.rehearsals.restore import Restore
+from chaos.audit.rehearsals.upgrade import Upgrade
+from chaos.engine.game import GameDay
+from chaos.engine.stop import StopRequest, following, signals
+from chaos.engine.system import RunOptions
+from chaos.machines.agent.host import HostError
+from chaos.nemesis.lockout import why_locked
+from chaos.planning.prepare import Prepared
+from chaos.playbook.questions import ADDRESS, Question
+from chaos.playbook.rehearsals import ON_A_COPY
+from chaos.systems import file
+from chaos.systems.resolve import ResolvedTargets, prepare_external
+from chaos.systems.system import ExternalSystem
+from loadgen.journey.trial import Trial
+from loadgen.journey.verification import NotRestarted
+from loadgen.urls import routes_of
+from reports.rehearsals import RESTORE_BACKUP, UPGRADE
+from reports.rundir import Event
+
+PROBES = 3
+OLD_RECHECK_S = 2.0
+WORKERS_S = 15.0
+"""A worker that is well asks for a job within so long."""
+
+
+class NamesNoCopy(InputError):
+    """Raised if a target file is for a system that runs already, and not for a private copy."""
+
+
+def targets_on(copy_id: str, path: Path, values: Sequence[str] = ()) -> file.TargetFile:
+    """Read a target file. Raises :class:`InputError` if its faults or its load could miss the copy."""
+    written = file.load(path, Variables(os.environ, {**settings(values), playbooks.PROJECT_VARIABLE: copy_id}))
+    if written.compose != copy_id or written.system:
+        hint = f"Write 'compose: ${{{playbooks.PROJECT_VARIABLE}}}', and no 'system'."
+        raise NamesNoCopy(f"{path} does not name the private copy", hint=hint)
+    if written.load and not (written.load.client or written.load.ports):
+        raise InputError(f"{path}: its load could reach the original", hint="Give it 'ports', as init does.")
+    probes = [node.health for node in written.nodes.values()]
+    for role in written.roles.values():
+        probes += [role.health, role.leader]
+    _refuse_other_hosts(probes, str(path))
+    return written
+
+
+def _refuse_other_hosts(probes: Sequence[Question | None], source: str) -> None:
+    for probe in probes:
+        if probe is None or not probe.http:
+            continue
+        url = urlsplit(probe.http)
+        if url.hostname != ADDRESS:
+            hint = f"Write {ADDRESS} as its host, with the container's own port."
+            raise InputError(f"{source}: a probe of {url.netloc} would not reach the copy", hint=hint)
+
+
+def _with_rechecks(prepared: Prepared) -> Prepared:
+    """For the target files of earlier releases, which could count on a health check every two seconds."""
+    assert isinstance(prepared.subject, ResolvedTargets)
+    record = prepared.subject.record
+    members = [structs.replace(node, settings={"recheck": OLD_RECHECK_S, **node.settings}) for node in record.members]
+    return replace(prepared, subject=replace(prepared.subject, record=structs.replace(record, members=tuple(members))))
+
+
+class Runner:
+    """Plays experiments as game days on one private copy.
+
+    Playbooks and runs go below ``directory``, which several runners may share.
+    """
+
+    def __init__(self, sandbox: Sandbox, directory: Path, timeout_s: float, newer: Layout | None = None) -> None:
+        """If the copy is in its older release, ``newer`` is the layout of the working tree."""
+        self._newer = newer
+        self.sandbox = sandbox
+        self.directory = directory
+        self.timeout_s = timeout_s
+        self.layout = Layout({}, Traffic())
+        """From discovery, on this copy or another."""
+        self._waves: list[list[str]] = []
+        self.start_s = 0.0
+        """How long the copy's latest start took."""
+        self.is_fresh = False
+        """Whether the copy was restarted, and nothing has been played on it since."""
+        self._log_files: LogFiles | None = None
+
+    def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
+        """Start the copy with new containers and new data, and with other ``commands`` for some services."""
+        self.sandbox.reset(commands or {})
+        startup = Startup(self.sandbox, self.layout if self.layout.services else None)
+        startup.run()
+        self._waves, self.start_s = startup.waves, startup.took_s
+        return startup
+
+    def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:
+        """Like :meth:`start`, and wait until the copy works as the layout has it."""
+        self.start(commands)
+        await_load(self.sandbox, self.layout.traffic)
+        self.is_fresh = True
+        self._idle_workers(PATIENCE_S)
+
+    @property
+    def restarts(self) -> Restarts:
+        return Restarts(self.sandbox, self.layout, usual_recovery_s(self.start_s))
+
+    def proven_journeys(self) -> list[Trial]:
+        """The journeys, set up on this copy to be played from this process. Raises :class:`Deviation`."""
+        trials = Trials(self.sandbox, self.layout.traffic, self.timeout_s)
+        trials.proven(replace(self.layout.traffic, generated={}), [])
+        return trials.journeys
+
+    def _idle_workers(self, patience_s: float) -> set[Link]:
+        workers = Workers(self.sandbox, self.layout)
+        idle = self.layout.consumers | self.layout.pollers
+        deadline = time.monotonic() + patience_s
+        while idle and time.monotonic() < deadline:
+            idle -= workers.working(idle)
+        return idle
+
+    def works(self) -> bool:
+        """Whether the copy seems well, after a play that has not looked at all of it.
+
+        Only the next game day can try journeys or a locustfile.
+        """
+        running = self.sandbox.running()
+        if running.keys() != self.layout.services.keys():
+            return False
+        if any(self.sandbox.trouble_of(name, container) for name, container in each_container(running)):
+            return False
+        traffic = self.layout.traffic
+        # Several times, since each connection of a pool may have to fail once.
+        if any(errors_at(self.sandbox, traffic, traffic.urls) for _ in range(PROBES)):
+            return False
+        if redirects_at(self.sandbox, traffic, self.layout.pages):
+            return False
+        return not self._idle_workers(WORKERS_S)
+
+    def files(self, experiment: Experiment) -> tuple[Path, Path]:
+        """The experiment's playbook and target file."""
+        playbook, targets = playbooks.file_names(experiment, self.layout)
+        folder = self.directory / "playbooks"
+        return folder / playbook, folder / targets
+
+    def prepare(
+        self, playbook: str, targets: Path, seed: int | None = None, values: Sequence[str] = ()
+    ) -> tuple[Prepared, str | None]:
+        """Plan a game day on the copy. Returns it with the password for its client. Raises :class:`InputError`."""
+        written = targets_on(self.sandbox.id, targets, values)
+        values = [*values, f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"]
+        prepared = _with_rechecks(prepare_external(playbook, targets, seed=seed, values=values, on_copy=True))
+        prepared = replace(prepared, copy_options=self.sandbox.options)
+        _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
+        self.sandbox.sync()
+        if written.load is None:
+            return prepared, None
+        under_load = select(written.load.select, prepared.plan.nodes)
+        services = {written.nodes[node.name].service or "" for node in under_load if node.name in written.nodes}
+        names = {name for node in under_load for name in (node.name, node.role)}
+        return prepared, self._password_of(names | set(map(role_of, filter(None, services))))
+
+    def _password_of(self, roles_under_load: set[str]) -> str | None:
+        for name, service in self.layout.services.items():
+            # Of a replicated store, only some nodes may take the write that proves a login.
+            if service.store and service.store.settings is not None and role_of(name) in roles_under_load:
+                return service.store.password
+        return None
+
+    def system(self, prepared: Prepared, stop: StopRequest, password: str | None) -> ExternalSystem:
+        project = self.sandbox.project
+        system = ExternalSystem(prepared, stop, password, project.secrets - project.services.keys())
+        if self.layout.callers_and_caches:
+            system.restart_callers = self.restarts.restart_recovered_callers
+        for action in prepared.plan.actions:
+            if action.kind in ON_A_COPY:
+                system.rehearsals[action.kind] = self._rehearsal(action.kind, prepared)
+        return system
+
+    def _rehearsal(self, kind: str, prepared: Prepared) -> Rehearsal:
+        """Raises :class:`InputError`."""
+        assert isinstance(prepared.subject, ResolvedTargets)
+        traffic = journeys_as_in(prepared.subject.targets, prepared.topology_path.parent, self.sandbox.project)
+        if updates := traffic.journeys.keys() - traffic.creating_journeys().keys():
+            raise InputError(f"{kind} cannot be judged by {min(updates)}, whose next write would hide a loss")
+        if kind == RESTORE_BACKUP and self.sandbox.newer.copy.backup:
+            return Restore(self.sandbox, self.layout, traffic, self.timeout_s)
+        if kind == UPGRADE and self._newer is not None:
+            return Upgrade(self.sandbox, self.layout, traffic, self.timeout_s, self._newer)
+        raise InputError(f"the private copy was not prepared for {kind}", hint="Name the playbook's file, not a pipe.")
+
+    def play(self, experiment: Experiment, recovery_s: float, after_s: float = playbooks.AFTER_S) -> Observation:
+        """Play an experiment once. Raises :class:`Interrupted` if the user has stopped it."""
+        if why := why_locked():
+            raise Interrupted(why)
+        self.sandbox.sleep(0)
+        is_first, self.is_fresh = self.is_fresh, False
+        # Or this fault would be blamed for what an earlier one has done.
+        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(WORKERS_S)):
+            worker, queue = min(idle)
+            return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
+        self._log_files = LogFiles(self.sandbox, self.layout)
+        # What the check finds before the fault, it cannot blame on the fault.
+        databases = self._databases_struck_by(experiment)
+        before = self._integrity_of(databases, experiment.service)
+        if experiment == RECREATE:
+            seen = Recreation(self.sandbox, self.layout, self._waves, self.restarts, self.timeout_s).play()
+        else:
+            seen = self._play_game_day(experiment, recovery_s, after_s)
+        seen.is_first = is_first
+        if not seen.trouble:
+            after = self._integrity_of(before.intact, experiment.service)
+            seen.intact, seen.corrupt = after.intact, after.damaged
+            if doubts := before.doubts() + after.unchecked:
+                seen.doubts[f"corrupt:{experiment.service}"] = doubts[0]
+        return seen
+
+    def unclean_stops(self) -> list[str]:
+        """The services that do not end at their stop signal. Those that nothing has stopped yet are stopped now."""
+        running = each_container(self.sandbox.running())
+        self.sandbox.stop_containers([entry for entry in running if entry[0] not in self.sandbox.stops])
+        return sorted(name for name, was_killed in self.sandbox.stops.items() if was_killed)
+
+    def add_log_files(self, seen: Observation) -> None:
+        """Add to the evidence of the latest play what services have written to log files meanwhile."""
+        for name, text in self._log_files.added() if self._log_files else ():
+            seen.logs[name] = f"{seen.logs.get(name, '')}\n{text}"
+
+    def _play_game_day(self, experiment: Experiment, recovery_s: float, after_s: float) -> Observation:
+        playbook, targets = self._write_files(experiment, recovery_s, after_s)
+        try:
+            prepared, password = self.prepare(str(playbook), targets)
+        except (InputError, HostError) as error:
+            return Observation(trouble=" ".join(str(error).split()))
+        stop = StopRequest()
+        options = RunOptions(out=self.directory / "runs")
+        aftermath = Aftermath(self.sandbox, self.layout, recovery_s, lambda: game.beyond_recovery.set())
+        listener = _Listener(self.sandbox, self.layout, experiment, aftermath)
+        # Only the main thread can have signals. It passes them on to the others.
+        in_main_thread = threading.current_thread() is threading.main_thread()
+        try:
+            with signals(stop, at_once=True) if in_main_thread else following(self.sandbox.stop, stop):
+                system = self.system(prepared, stop, password)
+                if system.restart_callers is not None:
+                    system.restart_callers = partial(listener.look_and_restart, system.restart_callers)
+                game = GameDay(prepared, options, stop, listener.hear, system)
+                if not experiment.writes:
+                    game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
+                verdict = game.play()
+            if stop.ended == "interrupted" or stop.hurry.is_set():
+                raise Interrupted(stop.reason)
+            seen = observe(game, verdict, self.sandbox.project.redact, self.layout)
+            if not seen.trouble:
+                aftermath.add_to(seen)
+        finally:
+            aftermath.abandon()
+        seen.rates = listener.rates()
+        if seen.busy_host and not seen.down:
+            seen.answers_without_load = self._answers_again(seen, listener.errors_without_load)
+        if seen.down and seen.crowded and seen.busy_while_recovering and not seen.is_final:
+            self._await_slow_starts(seen, recovery_s, game.clock.now)
+        return seen
+
+    def _await_slow_starts(self, seen: Observation, patience_s: float, now: Callable[[], float]) -> None:
+        """On a crowded host, a service that is down may only be starting. Note when each comes back after all."""
+        starting = {name: self._processes_of(name) for name in seen.down if self._is_starting(name)}
+        deadline_s = now() + patience_s
+        while starting and now() < deadline_s:
+            self.sandbox.sleep(1.0)
+            for name, processes in list(starting.items()):
+                if self._is_starting(name):
+                    continue
+                del starting[name]
+                if self._processes_of(name) == processes:  # one that has crashed again was not merely slow
+                    seen.back_late[name] = now()
+
+    def _processes_of(self, name: str) -> set[int]:
+        return {container["State"]["Pid"] for container in self.sandbox.running().get(name, ())}
+
+    def _is_starting(self, name: str) -> bool:
+        """Whether a running container of a service is unhealthy, or does not listen on its port."""
+        port = self.layout.services[name].port
+        containers = self.sandbox.running().get(name, ())
+        return any(self.sandbox.why_not_serving(name, container, port) for container in containers)
+
+    def _answers_again(self, seen: Observation, errors: Mapping[str, str] | None) -> bool:
+        """Whether the URLs work that were failing at the end; the others would show nothing. If only the requests of
+        journeys were failing, their final reads tell.
+
+        ``errors`` are those from before a restart of the callers, if there was one.
+        """
+        traffic = self.layout.traffic
+        failing = []
+        for name, url in routes_of(list(traffic.urls)).items():
+            if Route(name, 0.0, seen, self.timeout_s).is_failing():
+                failing.append(url)
+        if not failing:
+            return seen.journey is not None and seen.journey.result == "ok"
+        if errors is None:
+            errors = errors_at(self.sandbox, traffic, failing)
+        return errors.keys().isdisjoint(failing)
+
+    def _databases_struck_by(self, experiment: Experiment) -> list[str]:
+        """Those that this copy has now. Their names may differ from copy to copy."""
+        disk, running = experiment.disk(self.layout), self.sandbox.running()
+        if disk is None or not disk.databases or experiment.service not in running:
+            return []
+        found = databases_in(self.sandbox, running[experiment.service][0])
+        return sorted(file.path for file in found if file.place == disk.path)[:DATABASES_MAX]
+
+    def _integrity_of(self, databases: Sequence[str], service: str) -> Integrity:
+        def damage_of(path: str) -> str:
+            container = self.sandbox.containers()[service][0]["Id"]
+            return self.sandbox.project.redact(damage_in(self.sandbox.api, container, path))
+
+        return integrity_of(databases, damage_of)
+
+    def _write_files(self, experiment: Experiment, recovery_s: float, after_s: float) -> tuple[Path, Path]:
+        playbook, targets = self.files(experiment)
+        playbook.parent.mkdir(exist_ok=True)
+        project = f"compose: ${{{playbooks.PROJECT_VARIABLE}}}\n"
+        texts = {playbook.with_name(name): text for name, text in self.layout.traffic.journeys.items()}
+        texts[playbook] = playbooks.as_yaml(
+            playbooks.playbook(experiment, self.layout, self.timeout_s, recovery_s, after_s)
+        )
+        texts[targets] = project + playbooks.as_yaml(playbooks.target_file(experiment, self.layout, self.timeout_s))
+        for path, text in texts.items():
+            # Another copy's runner may be reading the same file.
+            aside = path.with_name(f".{self.sandbox.id}")
+            aside.write_text(text, encoding="utf-8")
+            aside.replace(path)
+        return playbook, targets
+
+
+class _Listener:
+    """What the audit does at certain moments of a game day."""
+
+    def __init__(self, sandbox: Sandbox, layout: Layout, experiment: Experiment, aftermath: Aftermath) -> None:
+        self._sandbox = sandbox
+        self._experiment = experiment
+        self._aftermath = aftermath
+        self._watches = experiment.fault not in ("baseline", *REHEARSED) and not experiment.uses_client(layout)
+        self._must_sync = experiment.fault == "power-off" and bool(layout.traffic.journeys) and self._watches
+        self._counts: list[tuple[float, Counter[Link]]] = []
+        self._traffic = layout.traffic
+        self.errors_without_load: dict[str, str] | None = None
+        """Those of the URLs just before the callers were restarted."""
+
+    def look_and_restart(self, restart_callers: Callable[[], None]) -> None:
+        """All that judges the recovery goes first, since the restart mends much."""
+        try:
+            self._aftermath.wait()
+            if self.errors_without_load is None:
+                self.errors_without_load = errors_at(self._sandbox, self._traffic, self._traffic.urls)
+            restart_callers()
+        except Interrupted as error:
+            raise NotRestarted(str(error)) from None
+
+    def hear(self, event: Event) -> None:
+        if event["event"] == "note" and self._experiment.fault in ("restore", "upgrade"):
+            self._sandbox.say(event["text"])  # it takes minutes
+        if self._begins_or_ends_counting(event):
+            self._counts.append((event["t"], self._sandbox.requests()))
+        if self._must_sync and event["event"] == "load":
+            # The journey's setup has just made its user, who in production would be months old.
+            self._must_sync = False
+            self._sandbox.sync()
+        if self._watches and event.get("phase") == "method" and event["state"] == "end":
+            self._aftermath.begin(event["t"])
+
+    def _begins_or_ends_counting(self, event: Event) -> bool:
+        """Packets are counted around the baseline's last phase, or a fault that can cause retries."""
+        if self._experiment.fault == "baseline":
+            return event.get("phase") in ("method", "steady-after") and event["state"] == "end"
+        return self._experiment.fault in ("pause", "reset") and event.get("state") in ("injected", "healing")
+
+    def rates(self) -> dict[Link, float]:
+        """Packets with requests per second, between the two readings."""
+        if len(self._counts) != 2:
+            return {}
+        (began_s, before), (ended_s, after) = self._counts
+        return {link: (after[link] - before[link]) / (ended_s - began_s) for link in after}

@@ -1,0 +1,58 @@
+"""The checks that an external system came back after its faults: its nodes are healthy, and its routes answer."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+
+from blackstart.excuses import Excuse
+from chaos.systems.health import TargetHealth
+from reports.phrases import every, shortened
+from reports.rundir import CheckResult, Event, Operation
+from reports.rundir.history import REQUEST
+
+RECOVERED = "recovered"
+_PATIENCE = "if the system only recovers slowly, raise report.after"
+
+
+def recovered(health: TargetHealth) -> CheckResult:
+    """Check that every node is healthy at the end of the run, except those whose files a fault damaged."""
+    result = partial(CheckResult, name=RECOVERED, looked_at=len(health.roles))
+    if missing := health.missing():
+        why = f"not healthy at the end: {'; '.join(missing)}"
+        return result(result="failed", findings=[{"what": what} for what in missing], found=len(missing), why=why)
+    but = ""
+    if down := ", ".join(name for name, trouble in health.trouble.items() if trouble):
+        but = f", except {down}, whose files were damaged"
+        result = partial(result, excused=[Excuse.DAMAGED_NODE.of(f"not healthy at the end: {down}")])
+    unchecked, nodes = health.unchecked(), every(len(health.roles), "node is", "nodes are")
+    if not unchecked:
+        return result(result="ok", why=f"{nodes} healthy at the end{but}")
+    if len(unchecked) == len(health.roles):  # Blackstart has started them itself, so that they run proves nothing
+        return result(result="skipped", why=f"{nodes} running at the end{but}, and none has a health check")
+    known = f"nothing more is known of {', '.join(unchecked)} (no health check), and the others are healthy"
+    return result(result="ok", why=f"{nodes} running at the end{but}; {known}")
+
+
+def still_failing(events: Sequence[Event], operations: Sequence[Operation], damaged: Collection[str]) -> str | None:
+    """A message if no request succeeded after the last fault, or none for a route that had worked.
+
+    A health check can pass while the service hangs. Requests to the nodes in ``damaged`` do not count.
+    """
+    healings = [event["boot"] for event in events if event["event"] == "fault" and event["state"] == "healing"]
+    if not healings:
+        return None
+    healing_ns = healings[-1] * 1e9
+    counted = [operation for operation in operations if operation.endpoint not in damaged]
+    since = [operation for operation in counted if operation.ended_ns > healing_ns]
+    if since and all(operation.outcome != "ok" for operation in since):
+        return f"no request succeeded after the last fault; {_PATIENCE}"
+    # A request that was sent during the fault says nothing against a rarely called route.
+    tried = {operation.key for operation in since if operation.op == REQUEST and operation.invoked_ns > healing_ns}
+    if broken := sorted(tried & (_working_routes(counted) - _working_routes(since))):
+        return f"no request for {shortened(broken)} succeeded after the last fault; {_PATIENCE}"
+    return None
+
+
+def _working_routes(operations: Sequence[Operation]) -> set[str]:
+    return {operation.key for operation in operations if operation.op == REQUEST and operation.outcome == "ok"}

@@ -1,0 +1,258 @@
+"""Plans a playbook against the nodes of a target file, and refuses what cannot be played before anything is touched."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+
+import msgspec
+
+from blackstart._shared.documents.source import name_of
+from blackstart._shared.documents.variables import Variables, settings
+from blackstart.errors import InputError
+from blackstart.fault import Spec
+from blackstart.machine import Machine
+from blackstart.nodes import GroupView, NodeRef, select
+from blackstart.plugins import choose, plug_ins
+from blackstart.system import System
+from chaos.actions import OF_THE_PLATFORM, Planned
+from chaos.errors import FileProblems
+from chaos.faults.registry import faults
+from chaos.machines.record import TargetRecord
+from chaos.machines.registry import connect, release
+from chaos.nemesis.availability import clash
+from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.guard import BeyondBudget, assess, enforce
+from chaos.planning.plan import RunPlan, to_guard
+from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
+from chaos.planning.random_faults import FaultSpace
+from chaos.playbook import Playbook, load
+from chaos.playbook.actions import OneOfAction, moment_of
+from chaos.playbook.model import parse_mode
+from chaos.playbook.questions import ADDRESS
+from chaos.playbook.rehearsals import ON_A_COPY, refuse_overlapping_surges
+from chaos.systems import file
+from chaos.systems.alerts import check_alerts
+from chaos.systems.discovery import discover
+from chaos.systems.health import groups_of
+from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
+from chaos.systems.load import check_load
+from chaos.systems.moments import observable, why_unobservable
+from chaos.systems.promises import promises_of
+from loadgen.urls import RATE_MAX
+from reports.checkers.workloads.registry import DEFAULT
+from reports.rehearsals import SURGE
+
+FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
+INSTEAD = {
+    "restore": "For a Compose project, there is 'restore-backup'.",
+    "deploy": "For a Compose project, there is 'upgrade'.",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ResolvedTargets(ExternalTarget):
+    """A target file and its discovered nodes."""
+
+    targets: file.TargetFile
+    record: TargetRecord
+
+
+@cache
+def installed() -> Mapping[str, type[System]]:
+    """The plug-ins of the entry point group ``blackstart.systems``."""
+    return plug_ins("system", (System,))
+
+
+def system_on(machine: Machine, targets: file.TargetFile) -> System | None:
+    """An instance of the target file's system plug-in, if it names one."""
+    if targets.system is None:
+        return None
+    system = choose("system", targets.system, installed())()
+    system.machine = machine
+    return system
+
+
+def find(path: Path, variables: Variables) -> ResolvedTargets:
+    """Read a target file and look its nodes up."""
+    targets = file.load(path, variables)
+    record = discover(targets, path, f"bs{secrets.token_hex(3)}")
+    record = msgspec.structs.replace(record, digest=targets.digest())
+    own = targets.load
+    return ResolvedTargets(
+        targets.compose or path.stem,
+        own.client if own else None,
+        own.locustfile if own else None,
+        targets.system,
+        None if targets.workload == DEFAULT else targets.workload,
+        len(own.urls) if own else 0,
+        [
+            f"{it.name}: {it.container} on {it.rack} in zone {it.az}"
+            for it in record.members
+            if record.machine and it.container
+        ],
+        record.clients_in_zones,
+        own.journey if own else [],
+        _host_by_name(own, record),
+        FaultSpace(
+            targets.explore.survives if targets.explore else (),
+            groups_of(record.members, targets.roles),
+            observable(targets),
+        ),
+        targets,
+        record,
+    )
+
+
+def _host_by_name(own: file.OwnLoad | None, record: TargetRecord) -> str:
+    """The load's host, with a node's name in place of its address."""
+    if own is None or own.host is None:
+        return ""
+    first = next((node.name for node in select(own.select, nodes_of(record))), ADDRESS)
+    return own.host.replace(ADDRESS, first)
+
+
+def nodes_of(record: TargetRecord) -> list[NodeRef]:
+    return [NodeRef(it.name, it.role, it.az, it.rack, it.address) for it in record.members]
+
+
+def prepare_external(
+    name: str,
+    path: Path,
+    *,
+    seed: int | None = None,
+    values: Sequence[str] = (),
+    shared: bool = False,
+    on_copy: bool = False,
+) -> Prepared:
+    """Load a playbook and plan its run against the external system that a target file describes."""
+    variables = Variables(os.environ, settings(values))
+    playbook, playbook_path = load(name, variables)
+    resolved = find(path, variables)
+    if not shared:
+        variables.refuse_unused(name_of(playbook_path))
+    if problems := list(unjudgeable(playbook, resolved.targets)):
+        raise FileProblems(name_of(playbook_path), problems)
+    canaries = playbook.canaries.model_copy(update={"enabled": wants_canaries(playbook)})
+    checkers = choose("system", resolved.system, installed()).checkers if resolved.system else ()
+    verify = playbook.verify.model_copy(update={"checks": list(dict.fromkeys([*playbook.verify.checks, *checkers]))})
+    playbook = playbook.model_copy(update={"canaries": canaries, "verify": verify, "topology": resolved.name})
+    nodes = nodes_of(resolved.record)
+    if resolved.targets.load is not None and resolved.journeys:
+        check_services(read_journeys(resolved.targets.load, path.resolve().parent), nodes)
+        unset = {name: value for name, value in DEFAULT_LOAD.items() if name not in playbook.load.model_fields_set}
+        playbook = playbook.model_copy(update={"load": playbook.load.model_copy(update=unset)})
+    prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
+    _refuse_impossible_rehearsals(prepared, resolved.targets.load, on_copy=on_copy)
+    machine = connect(resolved.record)
+    try:
+        groups = resolved.fault_space.groups
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
+        unwatchable = check_alerts(playbook, resolved.targets, machine)
+    finally:
+        release(machine)
+    promises = promises_of(resolved.targets, nodes)
+    if resolved.targets.load is not None:
+        check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
+        check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
+    return replace(prepared, promises=promises, on_copy=on_copy, unworkable=prepared.unworkable + unwatchable)
+
+
+def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, *, on_copy: bool) -> None:
+    refuse_overlapping_surges(prepared.plan.actions)
+    for action in prepared.plan.actions:
+        refusal = f"'{action.name}' is refused"
+        if action.kind in ON_A_COPY and not on_copy:
+            hint = "Play it on a private copy: add --compose with the project's file."
+            raise InputError(f"{refusal}: {action.kind} destroys containers and data", hint=hint)
+        if action.kind in ON_A_COPY and not (own and own.journey):
+            raise InputError(f"{refusal}: only journeys can judge it", hint="Give the target file's load a 'journey'.")
+        if action.kind != SURGE:
+            continue
+        if own is None or own.locustfile:
+            why = "it needs a load that does not wait for answers: a client, URLs or journeys"
+            raise InputError(f"{refusal}: {why}")
+        if own.client is None and prepared.playbook.load.rate + action.options["rate"] > RATE_MAX:
+            raise InputError(f"{refusal}: with it, the load would exceed {RATE_MAX} requests a second")
+
+
+def wants_canaries(playbook: Playbook) -> bool:
+    """Whether to run canaries. They write to the user's system, so the playbook must mention them."""
+    return playbook.canaries.enabled and bool(playbook.canaries.model_fields_set or alarms_of(playbook))
+
+
+def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
+    """An error for each expectation that would pass untested, for lack of evidence."""
+    verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
+    for name in sorted(verified):
+        yield f"verify.{name}: only Blackstart's own database shows that"
+    promised = playbook.expect.model_dump(exclude={"alarms", "quiet", "response"}, exclude_defaults=True, by_alias=True)
+    recovery = promised.pop("recovery", {})
+    through_client = {
+        "expect.recovery.writes": recovery.pop("writes", None) is not None,
+        "canaries": wants_canaries(playbook),
+    }
+    for name, wanted in through_client.items():
+        if wanted and not (targets.load and targets.load.client):
+            yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
+    read_only = any(role.read_only for role in targets.roles.values())
+    if wants_canaries(playbook) and (read_only or targets.workload != DEFAULT):
+        yield "canaries: they write a register through every node, which this target file rules out; use a probe"
+    for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
+        yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
+    for number, action in enumerate(playbook.method):
+        for fault in action.faults if isinstance(action, OneOfAction) else [action]:
+            if (moment := moment_of(fault)) and (why := why_unobservable(moment, targets)):
+                yield f"method[{number}].when: {why}"
+    if playbook.is_drill and targets.load is None:
+        yield "'until: mitigated' is measured by the load, and the target file has no 'load'"
+    response = playbook.expect.response
+    if response and response.alert is not None and not (targets.prometheus or wants_canaries(playbook)):
+        yield "expect.response.alert: no alert is watched: give the target file 'prometheus: http://HOST:9090'"
+    measured = [(it.name, it.query) for it in playbook.steady_state_hypothesis.probes]
+    for name, query in measured + [(it.name, it.query) for it in playbook.safety.stop_conditions]:
+        if query not in (None, "redundancy") and targets.load is None:
+            yield f"'{name}': {query} is measured by the load, and the target file has no 'load'"
+
+
+def refuse_impossible(
+    plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView], *, running: bool = True
+) -> None:
+    """Check the plan against the blast radius, and that each fault is supported on all its possible targets.
+
+    Unless the system is ``running``, only capabilities are checked; the game day checks the nodes after set-up.
+    """
+    check = Nemesis(machine).preflight if running else Nemesis(machine).supported
+    by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
+    for number, action in enumerate(plan.actions):
+        if why := clash(action, plan.actions[:number]):
+            raise InputError(f"'{action.name}' is refused: {why}")
+    for action, total in to_guard(plan, playbook, plan.nodes):
+        if action.kind not in ("human", *OF_THE_PLATFORM):
+            if action.kind not in faults() or not faults()[action.kind].suits_external():
+                why = f"{action.kind} is a request to Blackstart's own database"
+                raise InputError(f"'{action.name}' is refused: {why}", hint=INSTEAD.get(action.kind))
+            enforce(f"'{action.name}'", assess(total, groups, by_name), safety.budget, unsafe=safety.unsafe)
+            targets = _possible_leaders(action, plan, playbook, groups) if action.late else action.targets
+            down = set(total.down)
+            if action.late and faults()[action.kind](action.options).harm() in ("down", "lost"):
+                down.update([it for it in targets if it not in down][:1])
+            if not safety.unsafe and (why := machine.over_budget(down)):
+                raise BeyondBudget(f"'{action.name}' is refused: {why}", hint=FEWER)
+            with machine.planning():
+                check(action.kind, Spec(action.name, targets, action.options))
+
+
+def _possible_leaders(
+    action: Planned, plan: RunPlan, playbook: Playbook, groups: Sequence[GroupView]
+) -> tuple[str, ...]:
+    spec = playbook.targets[action.target_set]
+    role = parse_mode(spec.mode)[1]
+    if not any(group.group == role for group in groups):
+        hint = f"Add a leader probe to the target file: roles: {{{role}: {{leader: ...}}}}"
+        raise InputError(f"'{action.name}': there is no role '{role}' with a leader", hint=hint)
+    return tuple(node.name for node in select(spec.select, plan.nodes) if node.role == role)

@@ -1,0 +1,241 @@
+"""Adapts the nodes of a target file to the game day's engine, which sets up, health-checks and tears down a system."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+from blackstart._shared.background import in_background
+from blackstart.errors import Deviation
+from blackstart.system import Summary, System
+from chaos.alerts.servers import Unreadable
+from chaos.alerts.watch import AlertWatch
+from chaos.engine.host_sampler import Unmarked
+from chaos.engine.realtime import RealClock, Threads
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Targets
+from chaos.machines.claims import GAME_DAY
+from chaos.machines.docker import engine
+from chaos.machines.docker.containers import Containers
+from chaos.machines.record import KIND
+from chaos.nemesis import reaper
+from chaos.nemesis.journal import Journal
+from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
+from chaos.nemesis.nemesis import Nemesis
+from chaos.planning.prepare import Prepared, alerts_of
+from chaos.systems.aftermath import recovered, still_failing
+from chaos.systems.alerts import servers_of
+from chaos.systems.health import UNASKED, TargetHealth, probe_target
+from chaos.systems.journeys import JourneyLoad
+from chaos.systems.load import CustomLoad
+from chaos.systems.locks import occupied, refuse_taken
+from chaos.systems.logs import NodeLogs
+from chaos.systems.moments import Moments
+from chaos.systems.plug_in import call
+from chaos.systems.promises import history_checks, promises_of
+from chaos.systems.resolve import ResolvedTargets, system_on
+from chaos.systems.surges import Surges
+from loadgen.clients.base import PASSWORD_VARIABLE
+from loadgen.journey.verification import NotRestarted
+from reports.checkers.registry import checks
+from reports.rehearsals import SURGE
+from reports.rundir import CheckResult, Leftovers, read_events, read_history
+
+FIRST_ANSWERS_S = 3.0
+HEALTHY_S = 30.0
+OUTSIDE = "Load and probes came from the controller's machine, which no partition cuts off."
+IN_ZONES = "Load and canaries ran in each zone. Probes came from the controller, which no partition cuts off."
+ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
+
+
+class ExternalSystem(InstrumentedSystem):
+    """A system under test described by a target file. It is set up and torn down only if it has a system plug-in."""
+
+    name = "external"
+
+    def __init__(
+        self, prepared: Prepared, stop: StopRequest, password: str | None = None, secrets: Collection[str] = ()
+    ) -> None:
+        """``password`` is for a shipped client, in place of that in the environment. ``secrets`` are removed from the
+        nodes' logs, besides those that the machine knows."""
+        assert isinstance(prepared.subject, ResolvedTargets)
+        self.prepared, self.stop = prepared, stop
+        self.targets, self.record = prepared.subject.targets, prepared.subject.record
+        refuse_taken(self.record)
+        seen = history_checks(self.targets, prepared.topology_path.resolve().parent)
+        seen = seen | {"leftovers"} if self.record.engine else seen
+        seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
+        shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
+        shared = [IN_ZONES] if self.record.clients_in_zones else shared
+        unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
+        promises = promises_of(self.targets, prepared.plan.nodes)
+        self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
+        self.clock = RealClock(stop)
+        self.scheduler = Threads(self.clock, stop)
+        self.restart_callers: Callable[[], None] | None = None
+        """Set for a private copy. Raises :class:`~loadgen.journey.verification.NotRestarted`."""
+        self.rehearsals: dict[str, JudgingProcedure] = {}
+        """Set for a private copy, by the kind of action."""
+        self._password = password
+        self._secrets = secrets
+        self._plug_in: System | None = None
+        self._health: TargetHealth | None = None
+        self._load: CustomLoad | None = None
+        self._closing = contextlib.ExitStack()
+        self._policies: dict[str, str] = {}
+        """The restart policy of each node's first container, as last seen."""
+        self._before: tuple[Snapshot, list[str]] | None = None
+
+    def set_up(self) -> None:
+        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, self.records.run.path.name))
+        self._plug_in = system_on(self.machine, self.targets)
+        if self._plug_in is not None:
+            self._closing.callback(self._call, "tear_down", self.stop.hurry.is_set)
+        logs = NodeLogs(self.machine, {*self._secrets, self._password or os.environ.get(PASSWORD_VARIABLE, "")})
+        self._closing.callback(logs.store, self.records.run.nodes)
+        if self.prepared.playbook.is_drill or self.rehearsals:
+            self._closing.enter_context(in_background(logs.keep_collecting, "logs"))
+        if self._plug_in is not None:
+            self.records.emit("note", text=f"setting up {self._plug_in.name} on {', '.join(self.nodes)}")
+            self._call("set_up", lambda: self.stop.requested)
+
+    def _call(self, method: str, interrupted: Callable[[], bool]) -> Any:
+        return self._plug_in and call(self._plug_in, method, self.prepared.playbook.safety.max_duration, interrupted)
+
+    def health(self, node: str) -> str:
+        """Why a node is unhealthy, or an empty string. Cached, so that a hung check cannot block the caller."""
+        return UNASKED if self._health is None else self._health.trouble[node]
+
+    def report(self) -> Mapping[str, Sequence[str]]:
+        return self._call("report", lambda: self.stop.requested) or {}
+
+    def summary(self) -> Summary:
+        return self._call("summary", lambda: self.stop.requested) or Summary()
+
+    def warm_up(self) -> Parts:
+        machine, emit = self.machine, self.records.emit
+        health = TargetHealth(machine, self.targets.roles, emit, self._plug_in)
+        self._closing.callback(health.close)
+        health.on_unobservable = partial(self.stop.request, "error")
+        health.under_fault = lambda: bool(Journal(self.record.directory).entries())
+        health.start()
+        self._await_health(health)
+        self._health = health
+        alerts = self._alerts()
+        self._closing.callback(self._dismiss, reaper.start(machine.id, self.record.directory))
+        faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
+        self._closing.callback(faults.close)
+        faults.hold(lambda text: emit("note", text=text))
+        load = self._load = self._new_load()
+        self._closing.callback(load.close)
+        load.leaders = health.leaders
+        for rehearsal in self.rehearsals.values():
+            rehearsal.join(emit, self.stop)
+            health.ending(self.nodes)
+        plan = self.prepared.plan
+        procedures = {SURGE: Surges(plan, self.prepared.playbook.load.rate, load.statistics, emit), **self.rehearsals}
+        targets = Targets(plan.nodes, health, faults, procedures, watch_for=Moments(machine, health, load).watch_for)
+        return Parts(
+            targets,
+            load,
+            self._canaries(load),
+            probe_target=partial(probe_target, machine),
+            in_vain=load.in_vain,
+            alerts=alerts,
+            has_given_up=lambda: any(rehearsal.has_given_up for rehearsal in self.rehearsals.values()),
+        )
+
+    def _alerts(self) -> AlertWatch | None:
+        servers = servers_of(self.targets, self.machine)
+        if servers is None:
+            return None
+        try:
+            named = alerts_of(self.prepared.playbook)
+            return AlertWatch(servers, named, self.clock.now, self.records.emit, self.targets.pages or "")
+        except Unreadable as error:
+            raise Deviation(f"the alerts cannot be watched: {error}") from None
+
+    def _new_load(self) -> CustomLoad:
+        own = self.targets.load
+        if own is None or not (own.journey or own.locustfile):
+            return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises, self._password)
+        restart = self._restart_unwatched if self.restart_callers else None
+        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart)
+
+    def _restart_unwatched(self) -> None:
+        """The recovery is judged as it is now, since a restart mends much."""
+        assert self._health is not None
+        assert self.restart_callers is not None
+        if self.stop.requested:
+            raise NotRestarted("the run was stopped")
+        self._health.close()
+        self.restart_callers()
+
+    def _await_health(self, health: TargetHealth) -> None:
+        def well_within(limit_s: float, *, patient: bool) -> bool:
+            well = health.wait_for(lambda view: not view.lacking, limit_s, lambda: self.stop.requested, patient=patient)
+            self.stop.check()
+            return well
+
+        if well_within(FIRST_ANSWERS_S, patient=False):
+            return
+        limit_s = HEALTHY_S + health.delay_s
+        self.records.emit("note", text=f"waiting up to {limit_s:g} s for health: {'; '.join(health.missing())}")
+        if not well_within(HEALTHY_S, patient=True):
+            raise Deviation(f"the system was not healthy to begin with: {'; '.join(health.missing())}")
+
+    def _canaries(self, load: CustomLoad) -> Canaries | None:
+        spec = self.prepared.playbook.canaries
+        if not spec.enabled:
+            return None
+        canaries = load.canaries(spec, self.records.run)
+        self._closing.callback(canaries.close)
+        canaries.launch()
+        canaries.await_ready()
+        return canaries
+
+    def tear_down(self) -> None:
+        self._closing.close()
+
+    def _dismiss(self, process: subprocess.Popen[bytes]) -> None:
+        """Stop the reaper, unless a fault is still active."""
+        if not Journal(self.record.directory).entries():
+            process.terminate()
+            process.wait(10.0)
+
+    def live_checks(self) -> list[CheckResult]:
+        """Check results for whether the system recovered, and whether any operation of the load succeeded."""
+        if self._health is None or self._load is None or self.stop.hurry.is_set():
+            return []
+        in_vain = self._load.in_vain()
+        if not in_vain and not self.stop.requested:
+            run = self.records.run
+            in_vain = still_failing(read_events(run.events)[0], read_history(run.history)[0], self._health.damaged)
+        return [
+            *(check for rehearsal in self.rehearsals.values() for check in rehearsal.checks),
+            recovered(self._health),
+            *([CheckResult(name="load", result="unknown", why=in_vain)] if in_vain else []),
+        ]
+
+    def look_before(self) -> None:
+        self._before = self._look() if self.record.engine else None
+
+    def look_after(self) -> None:
+        if self._before is not None:
+            (before, errors), (after, more) = self._before, self._look()
+            self.records.run.write_leftovers(Leftovers(before=before, after=after, errors=errors + more))
+
+    def _look(self) -> tuple[Snapshot, list[str]]:
+        snapshot, errors = collect(OwnerMarks(self.record.id))
+        with engine.connect(self.record.engine) as api:
+            containers = Containers(self.record, api)
+            for name, node in dict(containers.nodes).items():
+                # A fault cannot have left anything in a container that is gone, nor in its replacement.
+                if not containers.is_gone(name) and containers.instance(name) == node.container:
+                    self._policies[name] = f"{name}: {containers.restart_policy(name)}"
+        snapshot["restart policies"] = list(self._policies.values())
+        return snapshot, errors

@@ -1,0 +1,81 @@
+"""Sends a load's connections to localhost to the nodes that ``load.ports`` names, and refuses all others."""
+
+from __future__ import annotations
+
+import os
+import socket
+import ssl
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from blackstart._shared.web.network import Connect, connect_tcp
+from blackstart._shared.web.tls import USUAL, Tls
+from loadgen.address import PORTS
+from loadgen.recorder import Orders, read_orders
+
+
+def is_localhost(host: str) -> bool:
+    return host.lower() in ("localhost", "127.0.0.1", "0.0.0.0", "::1") or host.lower().endswith(".localhost")
+
+
+def _is_local(orders: Orders, host: str) -> bool:
+    return is_localhost(host) or host.lower() in orders.aliases
+
+
+def host_and_port(url: str) -> tuple[str, int]:
+    parts = urlsplit(url)
+    return parts.hostname or "", parts.port or PORTS[parts.scheme]
+
+
+def destination(orders: Orders, host: str, port: int) -> tuple[str, int]:
+    """The address to connect to in place of ``host`` and ``port``. Raises :class:`ConnectionRefusedError`."""
+    if not orders.ports:
+        return host, port
+    if not _is_local(orders, host) or port not in orders.ports:
+        raise ConnectionRefusedError(f"{host}:{port} is not a port of the system under test")
+    role, _, inside = orders.ports[port].partition(":")
+    for node in orders.nodes:
+        if node.role == role and node.address:
+            return node.address, int(inside)
+    raise ConnectionRefusedError(f"{role} is off")
+
+
+def connect_for(orders: Orders) -> Connect:
+    """A way for an HTTP exchange to reach its :func:`destination`."""
+
+    def connect(host: str, port: int, timeout_s: float) -> socket.socket:
+        return connect_tcp(*destination(orders, host, port), timeout_s)
+
+    return connect
+
+
+def tls_for(url: str, tls: Tls = USUAL, *, by_address: bool) -> ssl.SSLContext | None:
+    """The TLS context for a URL. A node that is known by its address usually has a self-signed certificate, so that is
+    checked only against a server name. Raises :class:`OSError`."""
+    if urlsplit(url).scheme != "https":
+        return None
+    return tls.context(verifies=not by_address or tls.server_name is not None)
+
+
+def confine(orders: Path, *modules: Any) -> None:
+    """Apply :func:`destination` to every socket of these socket modules, so to redirects and absolute URLs too."""
+
+    def redirecting(connect: Callable[..., Any]) -> Callable[..., Any]:
+        def redirected(self: socket.socket, address: Any) -> Any:
+            host, port = address[:2] if isinstance(address, tuple) else (str(address), 0)
+            return connect(self, destination(read_orders(orders), host, port))
+
+        return redirected
+
+    def resolve(host: str, port: int, *_: Any, **__: Any) -> list[Any]:
+        if not _is_local(read_orders(orders), host):
+            raise socket.gaierror(socket.EAI_NONAME, f"{host} is not the system under test")
+        return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", ("127.0.0.1", int(port)))]
+
+    os.environ["no_proxy"] = "*"
+    for module in modules:
+        module.getaddrinfo = resolve
+    for kind in {module.socket for module in modules}:
+        kind.connect, kind.connect_ex = redirecting(kind.connect), redirecting(kind.connect_ex)

@@ -1,1 +1,0 @@
-"""The load's table in a cluster of several regions."""

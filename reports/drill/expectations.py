@@ -1,0 +1,48 @@
+"""Grades a drill: that its incident was mitigated, and the limits of ``expect.response``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import Final
+
+from reports.alerts.timeline import Watched
+from reports.drill.steps import ALERT, MITIGATED, STEPS, ResponseStep
+from reports.phrases import seconds, span
+from reports.rundir import Expectation
+from reports.rundir.verdict import Incident
+
+PREFIX: Final = "response."
+HARMLESS: Final = "the fault never hurt the load, so there was nothing to mitigate; aim it at what the load uses"
+
+
+def grade(limits: Mapping[str, float], incident: Incident | None, watched: Watched | None) -> Iterator[Expectation]:
+    yield _graded(MITIGATED, limits.get(MITIGATED.key), incident, watched)
+    for step in STEPS:
+        if step.key in limits and step != MITIGATED:
+            yield _graded(step, limits[step.key], incident, watched)
+
+
+def _graded(
+    step: ResponseStep, limit_s: float | None, incident: Incident | None, watched: Watched | None
+) -> Expectation:
+    expected = "before the fault's time is up" if limit_s is None else f"within {span(limit_s)} of the first harm"
+    result = partial(Expectation, name=PREFIX + step.key, expected=expected)
+    if incident is None:
+        return result(measured="not known", result="unknown", why="the fault was never injected")
+    if incident.harm_s is None:
+        return result(measured="no harm", result="unknown", why=HARMLESS)
+    took_s = step.took_s(incident)
+    if took_s is not None and (limit_s is None or took_s <= limit_s):
+        return result(measured=seconds(took_s), result="ok")
+    measured = "never" if took_s is None else seconds(took_s)
+    gap = watched and watched.gap_within(incident.harm_s, incident.harm_s + (limit_s or 0.0))
+    if step == ALERT and gap:
+        return result(measured="not known", result="unknown", why=gap.text)
+    if took_s is not None:
+        return result(measured=measured, result="failed", why=f"{step.clause(incident)}, and not {expected}")
+    if not (incident.is_over and step.is_measured(incident)):
+        return result(measured="not known", result="unknown", why=step.clause(incident))
+    if step == ALERT and incident.mitigated_s is not None and incident.mitigated_s < (limit_s or 0.0):
+        return result(measured=measured, result="unknown", why="the harm ended before an alert was due, and none came")
+    return result(measured=measured, result="failed", why=step.missing)

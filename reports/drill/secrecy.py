@@ -1,0 +1,55 @@
+"""Filters what the players of a drill may see while its fault is hidden from them. Pure.
+
+Their page, its data, the terminal and notifications are all fed through these two functions. Both list what may pass,
+so that a new event or field is secret until somebody adds it here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from reports.rundir import Plan
+
+TITLE: Final = "Drill"
+NAME: Final = "drill"
+"""In place of the playbook's and the run's name."""
+PUBLIC_EVENTS: Final = ("load", "canaries", "window", "alarm", "alerts", "alert", "restart")
+PUBLIC_PHASES: Final = ("deploy", "warm-up", "steady-before", "rollback", "quiesce", "verify", "tear-down", "report")
+"""Not those that tell when the fault is due."""
+PUBLIC_EXTRAS: Final = ("drill", "canaries", "targets", "private_copy")
+
+
+def is_drill(plan: Plan) -> bool:
+    return bool(plan.extra.get("drill"))
+
+
+def is_hidden(plan: Plan) -> bool:
+    return is_drill(plan) and bool(plan.extra["drill"].get("hidden"))
+
+
+def public_event(event: Mapping[str, Any]) -> dict[str, Any] | None:
+    """As much of an event as players may see."""
+    kind, state = event.get("event"), event.get("state")
+    if kind == "run":
+        return {key: event[key] for key in ("t", "boot", "wall", "event", "state", "ended", "cluster") if key in event}
+    if kind == "phase":
+        is_public = state == "begin" and event.get("phase") in PUBLIC_PHASES
+    elif kind == "incident":
+        is_public = state in ("mitigated", "expired")
+    else:
+        is_public = kind in PUBLIC_EVENTS
+    return dict(event) if is_public else None
+
+
+def public_plan(plan: Plan) -> Plan:
+    return Plan(
+        playbook=NAME,
+        title=TITLE,
+        runtime=plan.runtime,
+        started=plan.started,
+        start_boot_s=plan.start_boot_s,
+        cluster=plan.cluster,
+        nodes=plan.nodes,
+        extra={key: plan.extra[key] for key in PUBLIC_EXTRAS if key in plan.extra},
+    )

@@ -1,0 +1,61 @@
+"""Lists the timed steps of a team's response to a drill's incident, and words them and its impact for reports."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from reports.phrases import counted, listed, span
+from reports.rundir.verdict import Incident
+
+
+class ResponseStep(NamedTuple):
+    """One timed step of the response to a drill's incident, with its wording in reports."""
+
+    key: str
+    """In ``expect.response``."""
+    title: str
+    done: str
+    """A clause, which ``after 12 s`` may follow."""
+    missing: str
+
+    def took_s(self, incident: Incident) -> float | None:
+        took_s: float | None = getattr(incident, f"{self.key}_s")
+        return took_s
+
+    def is_measured(self, incident: Incident) -> bool:
+        return self.key != "alert" or incident.watches_alerts
+
+    def clause(self, incident: Incident) -> str:
+        if (took_s := self.took_s(incident)) is not None:
+            return f"{self.done} after {span(took_s)}"
+        return self.missing if self.is_measured(incident) else "no alerts were watched"
+
+
+ALERT: Final = ResponseStep("alert", "Time to alert", "the first alert came", "nobody was alerted")
+ACKNOWLEDGED: Final = ResponseStep(
+    "acknowledged", "Time to acknowledge", "the incident was acknowledged", "nobody acknowledged the incident"
+)
+CAUSE: Final = ResponseStep("cause", "Time to cause", "a cause was named", "nobody named a cause")
+MITIGATED: Final = ResponseStep(
+    "mitigated", "Time to mitigate", "the incident was mitigated", "the incident was not mitigated"
+)
+STEPS: Final = (ALERT, ACKNOWLEDGED, CAUSE, MITIGATED)
+
+
+def impact(incident: Incident) -> str:
+    """What the load's users met, as a clause."""
+    fates = [f"{incident.failed:,} failed"]
+    if incident.slow:
+        fates.append(counted(incident.slow, "was slow", "were slow"))
+    text = f"of {counted(incident.sent, 'request')} during the incident, {listed(fates)}"
+    if incident.unsent:
+        text += f"; {counted(incident.unsent, 'more was', 'more were')} never sent, since all users were waiting"
+    return text
+
+
+def losses(incident: Incident) -> str:
+    if incident.lost_writes is None:
+        return "whether acknowledged writes were lost is not known"
+    if not incident.lost_writes:
+        return "no acknowledged write was lost"
+    return counted(incident.lost_writes, "acknowledged write was", "acknowledged writes were") + " lost"

@@ -1,0 +1,26 @@
+"""The detailed charts of the report and the live page, as SVG.
+
+They are plain strings with classes. Colours and fonts come from the page's style sheet, so that dark and light need no
+second drawing. All text that comes from a run is escaped here.
+"""
+
+from reports.render.charts.columns import Bin, bins
+from reports.render.charts.spans import LabelledSpan
+from reports.render.charts.strips import days, share_class
+from reports.render.charts.svg import LEFT, WIDTH, Axis, nice_ceiling, time_axis, wall_clock
+from reports.render.charts.timeline import timeline
+
+__all__ = [
+    "LEFT",
+    "WIDTH",
+    "Axis",
+    "Bin",
+    "LabelledSpan",
+    "bins",
+    "days",
+    "nice_ceiling",
+    "share_class",
+    "time_axis",
+    "timeline",
+    "wall_clock",
+]

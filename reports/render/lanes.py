@@ -1,0 +1,200 @@
+"""Lays out a report's timeline as rows of bars and small plots over one axis, for the template ``lanes.html.j2``.
+
+Positions are per cent of the axis, and all text is HTML. So unlike a drawing, it fits a phone without scrolling.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from reports.render.charts import Axis, nice_ceiling
+
+TICKS_MAX = 8
+POINTS_MAX = 600
+MARK_DISTANCE_MIN = 7.0
+COLUMN_HEIGHT_MIN = 7.0
+"""In per cent of a plot: one failure among thousands must still show."""
+
+
+class Bar(NamedTuple):
+    """A bar that marks a period or a moment on a report's timeline. ``kind`` is its CSS class."""
+
+    kind: str
+    left: float
+    width: float
+    label: str = ""
+
+
+class Shape(NamedTuple):
+    """An SVG path in a plot of 100 by 100 units."""
+
+    kind: str
+    path: str
+
+
+class Level(NamedTuple):
+    """A labelled horizontal line of a plot. Its height is in per cent."""
+
+    height: float
+    label: str
+
+
+class Scale(NamedTuple):
+    """The vertical axis of a small plot in a report's timeline."""
+
+    bottom: float
+    top: float
+    logarithmic: bool = False
+
+    def height(self, value: float) -> float:
+        if self.logarithmic:
+            return 100 * math.log(value / self.bottom) / math.log(self.top / self.bottom)
+        return 100 * (value - self.bottom) / (self.top - self.bottom)
+
+    def levels(self, unit: str) -> list[Level]:
+        values = [self.bottom, (self.bottom + self.top) / 2, self.top]
+        if self.logarithmic:
+            powers = round(math.log10(self.top / self.bottom))
+            values = [self.bottom * 10**power for power in range(powers + 1)]
+        return [Level(round(self.height(value), 1), f"{value:,g} {unit}".rstrip()) for value in values]
+
+
+class Lane(NamedTuple):
+    """One row of a report's timeline, with bars or a plot. ``note`` stands below its name, ``text`` below its track."""
+
+    name: str
+    kind: str = ""
+    bars: Sequence[Bar] = ()
+    shapes: Sequence[Shape] = ()
+    note: str = ""
+    text: str = ""
+    levels: Sequence[Level] = ()
+
+
+class Key(NamedTuple):
+    """An entry in the legend of a report's timeline: a kind of mark, and what it means."""
+
+    kind: str
+    text: str
+
+
+class Remark(NamedTuple):
+    """A numbered note below a report's timeline, about one moment of the run."""
+
+    at_s: float
+    source: str
+    text: str
+
+
+class Timeline(NamedTuple):
+    """A report's timeline: lanes over one axis, with a legend and remarks. ``shades`` lie behind all lanes."""
+
+    lanes: Sequence[Lane]
+    ticks: Sequence[Bar] = ()
+    shades: Sequence[Bar] = ()
+    keys: Sequence[Key] = ()
+    remarks: Sequence[Remark] = ()
+    title: str = ""
+    across: str = "since the run began"
+    """What the ticks count."""
+
+
+def bar(axis: Axis, kind: str, begin_s: float, end_s: float | None, label: str = "") -> Bar:
+    """Without an end, it lasts to that of the axis."""
+    if end_s is None:
+        end_s = axis.end_s
+    left = _percent(axis, begin_s)
+    return Bar(kind, left, round(_percent(axis, end_s) - left, 2), label)
+
+
+def mark(axis: Axis, kind: str, at_s: float, label: str = "") -> Bar:
+    return bar(axis, f"mark {kind}", at_s, at_s, label)
+
+
+def numbered(axis: Axis, remarks: Sequence[Remark]) -> list[Bar]:
+    """A mark for each remark. Those that would cover each other share one."""
+    groups: list[tuple[float, list[int]]] = []
+    for number, remark in enumerate(remarks, 1):
+        if not groups or _percent(axis, remark.at_s) - _percent(axis, groups[-1][0]) > MARK_DISTANCE_MIN:
+            groups.append((remark.at_s, []))
+        groups[-1][1].append(number)
+    return [mark(axis, "remark", at_s, ",".join(map(str, numbers))) for at_s, numbers in groups]
+
+
+def ticks(axis: Axis) -> list[Bar]:
+    return [bar(axis, "tick", t, t, axis.label(t)) for t in axis.ticks(TICKS_MAX)]
+
+
+def number_ticks(axis: Axis) -> list[Bar]:
+    """The ticks of an axis that does not show time, at each quarter."""
+    numbers = [axis.begin_s + quarter * (axis.end_s - axis.begin_s) / 4 for quarter in range(5)]
+    return [bar(axis, "tick", number, number, f"{number:,g}") for number in numbers]
+
+
+def columns(axis: Axis, step_s: float, layers: Mapping[str, Mapping[float, float]]) -> list[Shape]:
+    """A stacked histogram. Each layer has its counts by the begin of their column, and the first is at the bottom."""
+    totals: dict[float, float] = {}
+    for counts in layers.values():
+        for begin_s, count in counts.items():
+            totals[begin_s] = totals.get(begin_s, 0.0) + count
+    # Room for the layers that are drawn taller than they are.
+    full_height = 100 - COLUMN_HEIGHT_MIN * (len(layers) - 1)
+    scale = full_height / max([1.0, *totals.values()])
+    tops = dict.fromkeys(totals, 100.0)
+    shapes = []
+    for kind, counts in layers.items():
+        path = ""
+        for begin_s, count in sorted(counts.items()):
+            if count <= 0:
+                continue
+            height = max(count * scale, COLUMN_HEIGHT_MIN)
+            left, right = _percent(axis, begin_s), _percent(axis, begin_s + step_s)
+            path += f"M{left:g} {tops[begin_s]:.1f}H{right:g}v{-height:.1f}H{left:g}z"
+            tops[begin_s] -= height
+        if path:
+            shapes.append(Shape(kind, path))
+    return shapes
+
+
+def lines(
+    axis: Axis, series: Sequence[Sequence[tuple[float, float]]], *, logarithmic: bool = False
+) -> tuple[list[Shape], Scale]:
+    """A line for each series of times and values, and the scale of their plot."""
+    shown = [sorted(point for point in points if axis.begin_s <= point[0] <= axis.end_s) for points in series]
+    if logarithmic:
+        shown = [[point for point in points if point[1] > 0] for points in shown]
+    scale = _scale([value for points in shown for _, value in points], logarithmic)
+    shapes = []
+    for number, points in enumerate(shown):
+        corners = []
+        for t, value in _thinned(points):
+            corners.append(f"{_percent(axis, t):g} {100 - scale.height(value):.1f}")
+        if corners:
+            # The last step has no length, and makes a dot of a single point.
+            shapes.append(Shape(f"series series-{number}", f"M{'L'.join(corners)}h0"))
+    return shapes, scale
+
+
+def _scale(values: Sequence[float], logarithmic: bool) -> Scale:
+    if not logarithmic or not values:
+        return Scale(min([0.0, *values]), nice_ceiling(max(values, default=0.0)))
+    lowest, highest = math.floor(math.log10(min(values))), math.ceil(math.log10(max(values)))
+    return Scale(10.0**lowest, 10.0 ** max(highest, lowest + 1), logarithmic=True)
+
+
+def _thinned(points: Sequence[tuple[float, float]]) -> Sequence[tuple[float, float]]:
+    """Of many points, the lowest and the highest of each stretch, so that no peak is lost."""
+    if len(points) <= POINTS_MAX:
+        return points
+    length = 2 * len(points) // POINTS_MAX + 1
+    kept = []
+    for first in range(0, len(points), length):
+        by_value = sorted(points[first : first + length], key=lambda point: point[1])
+        kept += sorted([by_value[0], by_value[-1]])
+    return kept
+
+
+def _percent(axis: Axis, t: float) -> float:
+    return round(100 * axis.share(t), 2)

@@ -1,0 +1,3 @@
+from tests.e2e.alerts.conftest import images, monitoring_images, project, shop
+
+__all__ = ["images", "monitoring_images", "project", "shop"]

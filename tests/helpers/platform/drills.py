@@ -1,0 +1,103 @@
+"""Drills on virtual time, on a system whose answers a function gives."""
+
+import json
+import math
+from collections import defaultdict
+
+from chaos.engine.game import GameDay
+from chaos.engine.load_window import within
+from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunOptions
+from cluster.gameday.planning.prepare import prepare
+from loadgen.stats import LoadSecond
+from reports.rundir.entries import FILE
+from tests.helpers.platform.machines import PaperMachine
+from tests.helpers.platform.smallest_system import SmallestSystem, Store, Switches
+
+PLAYBOOK = """
+title: The secret title
+description: The secret description
+canaries: {enabled: false}
+targets: {b: {select: az=b}}
+method: [{name: the secret fault, action: power-off, targets: b, at: 5s, until: mitigated, for: 2m}]
+drill: {well-for: 10s, briefing: You are on call}
+report: {before: 10s, after: 2s}
+"""
+INJECTED_S = 15.0
+FINE, FAILS, HANGS, SLOW = ("ok", 0.01), ("fail", 0.01), ("unknown", 8.0), ("ok", 0.9)
+"""An outcome, and the seconds until it is known."""
+
+
+def outage(begin_s, end_s, fate=FAILS):
+    """Times are from the injection."""
+    return lambda at_s: fate if begin_s <= at_s < end_s else FINE
+
+
+class Shop(Store):
+    """Its load sends ``rate`` reads a second. A fate of None sends nothing."""
+
+    def __init__(self, sim, run, fate_at, rate):
+        super().__init__(sim, run)
+        self._start_s = run.start_boot_s
+        self._fate_at, self._rate = fate_at, rate
+        self._sent = 0
+        self._seconds = defaultdict(LoadSecond)
+
+    def _catch_up(self):
+        while (at_s := self._sent / self._rate) < self._clock.boot_s() - self._start_s:
+            self._sent += 1
+            if fate := self._fate_at(at_s - INJECTED_S):
+                self._request(self._start_s + at_s, *fate)
+
+    def _request(self, boot_s, outcome, took_s):
+        number = self._history.invoke("get", "load", "unwritten", None, az="a", t_ns=round(boot_s * 1e9))
+        self._history.complete(number, outcome, t_ns=round((boot_s + took_s) * 1e9))
+        self._seconds[math.floor(boot_s)].sent += 1
+        self._seconds[math.floor(boot_s + took_s)].complete("get", outcome, round(took_s * 1e9))
+
+    def recent(self, seconds):
+        self._catch_up()
+        now_s = self._clock.boot_s()
+        ended = range(round(max(self._start_s, now_s - seconds - 1)), math.floor(now_s))
+        lines = [{"az": "a", "second": at, "boot": at, **self._seconds[at].line()} for at in ended]
+        return within({"a": lines}, now_s, seconds)
+
+    def stop(self):
+        self._catch_up()
+        return []
+
+
+class DrilledSystem(SmallestSystem):
+    def __init__(self, nodes, stop, fate_at, rate):
+        super().__init__(nodes, stop)
+        self.machine = PaperMachine(None)
+        self._fate_at, self._rate = fate_at, rate
+
+    def set_up(self):
+        self.store = Shop(self.sim, self.records.run, self._fate_at, self._rate)
+        self.switches = Switches(self.store)
+
+
+def play(folder, fate_at, *, more="", entries=(), rate=10, actions=()):
+    """``entries`` are ``(seconds from the injection, mark, text)``; ``actions`` are ``(seconds, function)``."""
+    path = folder / "secret-file.yaml"
+    path.write_text(PLAYBOOK + more)
+    prepared, stop = prepare(str(path), seed=987654), StopRequest()
+    system = DrilledSystem(prepared.plan.nodes, stop, fate_at, rate)
+    pending = list(actions)
+
+    def act():
+        while pending and system.clock.now() >= INJECTED_S + pending[0][0]:
+            pending.pop(0)[1](game)
+
+    def hear(event):
+        if event.get("state") == "injecting":
+            lines = [
+                {"wall": event["wall"] + at_s, "who": "on call", "mark": mark, "text": text}
+                for at_s, mark, text in entries
+            ]
+            (game.run.path / FILE).write_text("".join(json.dumps(line) + "\n" for line in lines))
+            system.scheduler.keep_looking(act)
+
+    game = GameDay(prepared, RunOptions(out=folder / "runs"), stop, hear, system)
+    return game.play(), game.run

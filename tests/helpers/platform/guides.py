@@ -1,0 +1,130 @@
+"""Reads the files and commands that a guide shows, and follows them as a reader would.
+
+A block whose first line is a comment with a file's name is written to that file. In a ``console`` block, each line
+that begins with ``$`` is run, and the lines below it must be in its output, in that order. Words with a digit match
+any word, and ``...`` any text. Comments right above a block change that:
+
+- ``<!-- background -->``: the command is left running once it has printed those lines, until the guide ends;
+- ``<!-- exit 1 -->``: the last command's exit code, which is otherwise that of the verdict shown, or 0;
+- ``<!-- setup: COMMAND -->``: what the reader is assumed to have done; a command that ends in ``&`` keeps running.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import subprocess
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.helpers.blackstart import wait_until
+
+BLOCK = re.compile(r"((?:^<!-- .* -->\n)*)^```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
+FILE_NAME = re.compile(r"(?:#|//|--) ([\w./-]+\.\w+)(?::.*)?\n")
+EXIT_CODES = {"FAILED": 1, "INVALID": 3, "ABORTED": 3}
+COMMAND_S = 900.0
+
+
+class File(NamedTuple):
+    name: str
+    text: str
+
+
+class Command(NamedTuple):
+    line: str
+    shown: str = ""
+    exit_code: int | None = 0
+    """None if it keeps running."""
+
+
+def steps_of(page: str) -> list[File | Command]:
+    steps: list[File | Command] = []
+    for comments, language, body in BLOCK.findall(page):
+        for line in re.findall(r"<!-- setup: (.*) -->", comments):
+            steps.append(Command(line.removesuffix("&"), exit_code=None if line.endswith("&") else 0))
+        if language == "console":
+            steps += _commands_in(body, comments)
+        elif name := FILE_NAME.match(body):
+            steps.append(File(name[1], body))
+    return steps
+
+
+def _commands_in(body: str, comments: str) -> list[Command]:
+    commands = []
+    for session in re.split(r"^\$ ", body.replace("\\\n", " "), flags=re.MULTILINE)[1:]:
+        line, _, shown = session.partition("\n")
+        verdict = re.search(rf"^({'|'.join(EXIT_CODES)}) ", shown, re.MULTILINE)
+        commands.append(Command(line, shown, EXIT_CODES[verdict[1]] if verdict else 0))
+    if "<!-- background -->" in comments:
+        commands[-1] = commands[-1]._replace(exit_code=None)
+    if code := re.search(r"<!-- exit (\d) -->", comments):
+        commands[-1] = commands[-1]._replace(exit_code=int(code[1]))
+    return commands
+
+
+def first_missing(shown: str, output: str) -> str | None:
+    """The first line that a guide shows and the output lacks."""
+    text, position = " ".join(output.split()), 0
+    for line in shown.splitlines():
+        for part in line.split("..."):
+            words = [r"\S+" if re.search(r"\d", word) else re.escape(word) for word in part.split()]
+            match = re.compile(" ".join(words)).search(text, position)
+            if match is None:
+                return line
+            position = match.end()
+    return None
+
+
+class Reader(ExitStack):
+    """Follows a guide in ``home``. What is still running at the end gets Ctrl-C."""
+
+    def __init__(self, home: Path, env: dict[str, str]) -> None:
+        super().__init__()
+        self._home = self._cwd = home
+        self._env = env
+        self._count = 0
+
+    def follow(self, step: File | Command) -> None:
+        if isinstance(step, File):
+            (self._cwd / step.name).parent.mkdir(parents=True, exist_ok=True)
+            (self._cwd / step.name).write_text(step.text)
+        elif step.line.startswith("cd "):
+            self._cwd /= step.line.split()[1]
+        elif step.line.startswith("export "):
+            self._env.update(word.split("=", 1) for word in step.line.split()[1:])
+        else:
+            self._run(step)
+
+    def _run(self, command: Command) -> None:
+        self._count += 1
+        log = self._home.parent / f"output-{self._count}.txt"
+        with log.open("w") as output:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
+            process = subprocess.Popen(
+                ["bash", "-c", command.line], cwd=self._cwd, env=self._env, start_new_session=True, **streams
+            )
+        self.callback(_interrupt, process)
+
+        def has_printed_all() -> bool:
+            return process.poll() is not None or first_missing(command.shown, log.read_text()) is None
+
+        if command.exit_code is None:
+            wait_until(has_printed_all, 180, log.read_text, every_s=0.2)
+        else:
+            process.wait(COMMAND_S)
+        said = f"$ {command.line}\n{log.read_text()}"
+        assert process.poll() == command.exit_code, said
+        assert first_missing(command.shown, log.read_text()) is None, said
+
+
+def _interrupt(process: subprocess.Popen[bytes]) -> None:
+    if process.poll() is not None:
+        return
+    os.killpg(process.pid, signal.SIGINT)
+    with suppress(subprocess.TimeoutExpired):
+        process.wait(60)
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()

@@ -1,0 +1,51 @@
+"""The reader that follows the guides notices when one is wrong."""
+
+import os
+
+import pytest
+
+from tests.helpers.platform.guides import Reader, first_missing, steps_of
+
+FILE = "```yaml\n# a.yaml\nname: shop\n```\n"
+
+
+def follow(tmp_path, page):
+    (tmp_path / "home").mkdir()
+    with Reader(tmp_path / "home", dict(os.environ)) as reader:
+        for step in steps_of(page):
+            reader.follow(step)
+
+
+@pytest.mark.parametrize(
+    "block",
+    [
+        "```console\n$ cat a.yaml\nname: shop\n```",
+        "<!-- exit 1 -->\n```console\n$ false\n```",
+        "```console\n$ echo FAILED it did; false\nFAILED  it did\n```",
+        "<!-- background -->\n```console\n$ echo ready; exec sleep 600\nready\n```",
+        "<!-- setup: touch b -->\n```console\n$ ls\na.yaml\nb\n```",
+    ],
+)
+def test_a_true_guide_passes(tmp_path, block):
+    follow(tmp_path, FILE + block)
+
+
+@pytest.mark.parametrize(
+    "block",
+    [
+        "```console\n$ cat a.yaml\nname: blog\n```",
+        "```console\n$ false\n```",
+        "```console\n$ echo FAILED it did\nFAILED  it did\n```",
+        "<!-- background -->\n```console\n$ echo crashed\nready\n```",
+    ],
+)
+def test_a_wrong_guide_fails(tmp_path, block):
+    with pytest.raises(AssertionError):
+        follow(tmp_path, FILE + block)
+
+
+def test_numbers_may_differ_but_neither_words_nor_their_order():
+    output = "run 7f3a\n  lost 12\n  writes in 3.5 s\ndone"
+    assert first_missing("run 99b1\n...\nlost 7 writes ... s\ndone", output) is None
+    assert first_missing("lost 7 reads", output) == "lost 7 reads"
+    assert first_missing("done\nrun 1", output) == "run 1"

@@ -1,0 +1,145 @@
+"""What the pages of a drill show to whom, and what each token can do."""
+
+import io
+import json
+import re
+import urllib.error
+import urllib.request
+from contextlib import closing
+from urllib.parse import parse_qs, urlsplit
+
+import pytest
+from rich.console import Console
+
+from canaries.dashboard.source import ShownRun
+from chaos.cli import run as blackstart
+from chaos.commands.drills.pages import DrillPages
+from reports.rundir.entries import read_entries
+from tests.helpers.blackstart import wait_until
+from tests.helpers.platform.drills import outage, play
+from tests.helpers.servers.dashboard import TOKEN, served
+
+SECRETS = ("secret title", "secret description", "secret fault", "secret-file", "987654", "power-off", "zone b lost")
+PUBLIC = "drill.example.org"
+
+
+@pytest.fixture
+def run(tmp_path):
+    """A drill in the middle of its fault."""
+    _, run = play(tmp_path, outage(0, 30))
+    lines = run.events.read_text().splitlines(keepends=True)
+    run.events.write_text("".join(line for line in lines if json.loads(line)["t"] < 30))
+    run.verdict.unlink()
+    return run
+
+
+class Page:
+    def __init__(self, url, port):
+        self.url = url.replace(f"https://{PUBLIC}", f"http://127.0.0.1:{port}")
+        self._parts = urlsplit(self.url)
+        self.tokens = {
+            name: value for name, (value,) in parse_qs(f"{self._parts.query}&{self._parts.fragment}").items()
+        }
+
+    def request(self, path, body=None, token=None, **headers):
+        address = f"http://{self._parts.netloc}{self._parts.path}{path}?token={token or self.tokens['token']}"
+        data = None if body is None else json.dumps(body).encode()
+        try:
+            with urllib.request.urlopen(urllib.request.Request(address, data, headers), timeout=30) as response:
+                return response.status, (response.readline() if path == "events" else response.read()).decode()
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code, error.read().decode()
+
+    def enter(self, mark, text="a text", **headers):
+        headers = {"X-Entry-Token": self.tokens.get("entry", ""), **headers}
+        return self.request("entries", {"who": "on call", "mark": mark, "text": text}, **headers)[0]
+
+    def everything(self):
+        return "".join(self.request(path)[1] for path in ("", "state.json", "events", "metrics"))
+
+
+@pytest.fixture
+def pages(run):
+    made, output = DrillPages(0, f"https://{PUBLIC}"), io.StringIO()
+    made.announce(Console(file=output, width=500), "", is_hidden=True)
+    made.show(run.path)
+    port = re.search(r"127.0.0.1:(\d+)", output.getvalue())[1]
+    with made.served():
+        yield [Page(url, port) for url in re.findall(r"https://\S+", output.getvalue())]
+
+
+def secrets_in(text):
+    return [secret for secret in SECRETS if secret in text]
+
+
+def test_players_see_nothing_of_the_plan_until_it_is_revealed(pages):
+    players, facilitator = pages
+    assert secrets_in(facilitator.everything()) == list(SECRETS[:-1])
+    assert (facilitator.enter("hint", "look at the <b>lights</b>"), players.enter("acknowledged", "")) == (201, 201)
+    wait_until(lambda: "look at the &lt;b&gt;lights" in players.request("")[1])
+    assert "You are on call" in players.everything()
+    assert secrets_in(players.everything()) == []
+    assert facilitator.enter("reveal", "") == 201
+    wait_until(lambda: "secret fault" in players.everything())
+
+
+def test_the_usual_dashboard_keeps_the_secret_and_only_reads(run):
+    with served(ShownRun(run.path.parent)) as url:
+        page = Page(f"{url}?token={TOKEN}", 0)
+        assert "You are on call" in page.everything()
+        assert secrets_in(page.everything()) == []
+        assert page.enter("note", **{"X-Entry-Token": TOKEN}) == 403
+
+
+def test_the_plan_stays_secret_while_the_first_event_cannot_be_read(run):
+    run.events.write_text('{"t": 0.0, "ev')
+    with closing(ShownRun(None, run.path).look()) as follower:
+        assert follower.state.plan.title == "Drill"
+
+
+def test_the_token_for_entries_can_do_nothing_else(pages, run):
+    players, facilitator = pages
+    token = players.tokens["entry"]
+    refused = [
+        players.enter("hint"),
+        players.enter("reveal"),
+        players.enter("note", **{"X-Entry-Token": players.tokens["token"]}),
+        players.request("abort", {"run": "drill", "who": "a"}, **{"X-Abort-Token": token})[0],
+        players.request("state.json", token=token)[0],
+        facilitator.request("state.json", token=players.tokens["token"])[0],
+        facilitator.enter("reveal", **{"X-Entry-Token": token}),
+    ]
+    assert (set(refused), read_entries(run.path)) == ({403}, [])
+
+
+@pytest.mark.parametrize(
+    ("headers", "status"),
+    [
+        ({"Host": PUBLIC, "Origin": f"https://{PUBLIC}"}, 201),
+        ({"Origin": f"https://{PUBLIC}"}, 201),
+        ({"Host": "other.example.org"}, 403),
+        ({"Origin": f"https://{PUBLIC}.other.example.org"}, 403),
+    ],
+)
+def test_only_the_given_host_name_reaches_the_page(pages, headers, status):
+    assert pages[0].enter("note", **headers) == status
+
+
+def test_a_reverse_proxy_is_told_not_to_hold_events_back(pages):
+    with urllib.request.urlopen(pages[0].url.replace("/?", "/events?"), timeout=30) as response:
+        assert response.headers["X-Accel-Buffering"] == "no"
+
+
+def test_a_note_from_a_terminal(pages, run, capsys):
+    url = pages[0].url
+    assert blackstart(["note", url, "disk\x1b[2J is\nfull ✓", "--mark=cause-found", "--name=second"]) == 0
+    (entry,) = read_entries(run.path)
+    assert (entry.who, entry.mark, entry.text) == ("second", "cause-found", "disk [2J is full ✓")
+    for words, why in (
+        ([url], "needs a text"),
+        ([url, "x" * 2001], "limit"),
+        ([url.partition("#")[0], "x"], "only reads"),
+    ):
+        assert blackstart(["note", *words]) == 2
+        assert why in capsys.readouterr().err

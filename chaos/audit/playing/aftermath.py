@@ -17,12 +17,15 @@ POLL_S = 1.0
 STEADY_S = 3.5
 """A worker has recovered if it is still at work so long after it was first seen. Some greet their peers through the
 queue when they have reconnected, and then never ask for a job."""
+RECONNECT_S = 15.0
+"""A worker gets at least so long after its queue has come back. It is not to blame for the queue's slow start."""
 
 
 class Aftermath:
     """Watches a private copy after one play's faults, for idle workers and services that nothing will start again.
 
-    The watch lasts at most ``recovery_s``. ``give_up`` is called once waiting for recovery is pointless.
+    The watch lasts ``recovery_s``, and a little longer for a worker that, or whose queue, came back late. ``give_up``
+    is called once waiting for recovery is pointless.
     """
 
     def __init__(self, sandbox: Sandbox, layout: Layout, recovery_s: float, give_up: Callable[[], None]) -> None:
@@ -33,6 +36,8 @@ class Aftermath:
         self._workers = Workers(sandbox, layout)
         self._idle = layout.consumers | layout.pollers
         self._working_since_s: dict[Link, float] = {}
+        self._answering_since_s: dict[str, float] = {}
+        """When each queue was first seen to answer again."""
         self._is_final = self._is_abandoned = False
         self._began_s = self._watched_s = 0.0
         self._game_over = threading.Event()
@@ -74,12 +79,24 @@ class Aftermath:
             return False
         if not self._idle:
             return waited_s < self._recovery_s and not self._game_over.is_set()
-        # A worker that has come back just in time gets the time to show that it stays.
-        is_back = all(link in self._working_since_s for link in self._idle)
-        return waited_s < self._recovery_s + (LOOKS_MAX * LOOK_S if is_back else 0.0)
+        return self._began_s + waited_s < max(map(self._deadline_s, self._idle))
+
+    def _deadline_s(self, link: Link) -> float:
+        """The time of the game day until which an idle worker is watched."""
+        deadline_s = self._began_s + self._recovery_s
+        if link in self._working_since_s:
+            # One that has come back just in time gets the time to show that it stays.
+            return max(deadline_s, self._working_since_s[link]) + LOOKS_MAX * LOOK_S
+        _, queue = link
+        if queue in self._answering_since_s:
+            return max(deadline_s, self._answering_since_s[queue] + RECONNECT_S)
+        return deadline_s
 
     def _note(self, working: set[Link]) -> None:
         now_s = self._watched_s
+        for _, queue in self._idle:
+            if queue not in self._workers.unobservable:
+                self._answering_since_s.setdefault(queue, now_s)
         for link in working:
             if now_s >= self._working_since_s.setdefault(link, now_s) + STEADY_S:
                 self._idle.remove(link)

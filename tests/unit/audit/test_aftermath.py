@@ -1,5 +1,6 @@
 """When a worker has recovered, and when it is no use to wait for a service."""
 
+import math
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -10,21 +11,27 @@ from chaos.audit.playing import aftermath
 from tests.helpers.in_process.audits import CRASH, ERROR, LAYOUT, audited, seen
 
 LINK = ("client", "redis")
+NEVER_BACK = ("fragile", "redis")
 
 
-def watched(monkeypatch, works_at, status="running", unobservable=()):
-    """What 20 s show of a worker that is at work in the seconds for which ``works_at`` is true."""
+def watched(monkeypatch, works_at, status="running", answers_at=0, look_s=1, others=()):
+    """What 20 s show of a worker that is at work in the seconds for which ``works_at`` is true.
+
+    Its queue answers from second ``answers_at`` on. The ``others`` never work.
+    """
     clock, gave_up = SimpleNamespace(now=0.0), []
 
     def working(links):
-        clock.now += 1
-        return set(links) if works_at(clock.now) else set()
+        clock.now += look_s
+        workers.unobservable = {"redis": "NOPERM"} if clock.now < answers_at else {}
+        return links & {LINK} if works_at(clock.now) else set()
 
-    workers = SimpleNamespace(working=working, unobservable=dict(unobservable))
+    workers = SimpleNamespace(working=working, unobservable={})
     monkeypatch.setattr(aftermath, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(aftermath, "Workers", lambda *_: workers)
     sandbox = SimpleNamespace(containers=lambda: {"client": [{"Id": "1", "State": {"Status": status}}]})
-    watch = aftermath.Aftermath(sandbox, replace(LAYOUT, consumers={LINK}), 20, lambda: gave_up.append(clock.now))
+    layout = replace(LAYOUT, consumers={LINK, *others})
+    watch = aftermath.Aftermath(sandbox, layout, 20, lambda: gave_up.append(clock.now))
     watch.begin(100)
     watch.add_to(evidence := Observation())
     return evidence, gave_up
@@ -47,8 +54,20 @@ def test_a_worker_that_runs_without_taking_jobs_is_down(monkeypatch, seconds):
     assert evidence.watched_s >= 120
 
 
+@pytest.mark.parametrize(("look_s", "back_s"), [(1, 19), (9, 27)], ids=["quick looks", "slow looks"])
+def test_a_worker_that_is_back_at_the_last_look_is_not_blamed_with_one_that_is_not(monkeypatch, look_s, back_s):
+    evidence, _ = watched(monkeypatch, lambda at: at >= back_s, look_s=look_s, others=[NEVER_BACK])
+    assert list(evidence.down) == ["fragile"]
+
+
+@pytest.mark.parametrize(("back_s", "down"), [(30, []), (40, ["client"])])
+def test_a_worker_is_not_blamed_for_the_slow_start_of_its_queue(monkeypatch, back_s, down):
+    evidence, _ = watched(monkeypatch, lambda at: at >= back_s, answers_at=19)
+    assert list(evidence.down) == down
+
+
 def test_a_queue_that_cannot_be_asked_proves_nothing(monkeypatch):
-    evidence, _ = watched(monkeypatch, lambda _: False, unobservable={"redis": "NOPERM"})
+    evidence, _ = watched(monkeypatch, lambda _: False, answers_at=math.inf)
     assert (evidence.down, "NOPERM" in evidence.trouble) == ({}, True)
 
 

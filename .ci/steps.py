@@ -71,7 +71,6 @@ STEPS = {
         Step("installed", 9, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
         Step("playbooks-docker", 10, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
         Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k local"), OUR_DB),
-        Step("releases", 21, slow(RELEASES), OUR_DB),
         Step("game-days", 8, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
         Step("engines", 5, slow("tests/e2e/engines"), OUR_DB),
         Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
@@ -109,6 +108,8 @@ STEPS = {
     Lane.ALONE: [
         Step("audit-shop", 25, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
         Step("drills", 3, slow("-n 2 tests/e2e/drills"), (DATABASE, *COMPOSE, LIVE_PAGE)),
+        # They allow no failed request, and on a busy host a read that runs into its router's deadline is one.
+        Step("releases", 21, slow(RELEASES), OUR_DB),
         Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
     ],
 }

@@ -23,6 +23,8 @@ from loadgen.clients.base import Consumer
 LOOK_S = 1.0
 LOOKS_MAX = 6
 """Some workers sleep for five seconds when their queue is empty."""
+ASKS_WITHIN_S = 15.0
+"""A worker that is well asks for a job within so long, if its queue answers."""
 POLLING_RATE = 0.5
 
 Look = dict[Link, set[Consumer]]
@@ -38,6 +40,7 @@ class Workers:
         self._sandbox = sandbox
         self._layout = layout
         self._latest: Look = {}
+        """The latest look at each worker."""
         self._seen: Look = {}
         """All looks since each worker was last complete."""
         self._counted: dict[Link, Headcount] = {}
@@ -90,11 +93,12 @@ class Workers:
     def working(self, links: Collection[Link]) -> set[Link]:
         """Look for about a second. Returns those of the workers, each with its queue, of which all parts have been
         seen at work since they were last returned. A part that is busy with a job shows only in a later look."""
-        self._latest = self._look(links)
+        look = self._look(links)
+        self._latest |= {link: look.get(link, set()) for link in links}
         open_ports = self._open_ports()
         complete = set()
-        for link in self._latest.keys() & links:
-            self._seen.setdefault(link, set()).update(self._latest[link])
+        for link in look.keys() & links:
+            self._seen.setdefault(link, set()).update(look[link])
             self._counted[link] = Headcount.of(self._seen[link], open_ports)
             if not self.shortfall(link):
                 complete.add(link)

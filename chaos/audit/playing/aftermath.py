@@ -9,7 +9,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 
 from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.data.workers import LOOK_S, LOOKS_MAX, Workers
+from chaos.audit.data.workers import ASKS_WITHIN_S, LOOK_S, LOOKS_MAX, Workers
 from chaos.audit.judging.routes import Observation
 from chaos.audit.model import Layout, Link
 
@@ -17,8 +17,6 @@ POLL_S = 1.0
 STEADY_S = 3.5
 """A worker has recovered if it is still at work so long after it was first seen. Some greet their peers through the
 queue when they have reconnected, and then never ask for a job."""
-RECONNECT_S = 15.0
-"""A worker gets at least so long after its queue has come back. It is not to blame for the queue's slow start."""
 
 
 class Aftermath:
@@ -35,6 +33,8 @@ class Aftermath:
         self._give_up = give_up
         self._workers = Workers(sandbox, layout)
         self._idle = layout.consumers | layout.pollers
+        self._overdue_since_s: dict[Link, float] = {}
+        """When the watch of each idle worker has ended, because its own time was up."""
         self._working_since_s: dict[Link, float] = {}
         self._answering_since_s: dict[str, float] = {}
         """When each queue was first seen to answer again."""
@@ -67,8 +67,8 @@ class Aftermath:
                 self._is_final = True
                 self._give_up()
                 return
-            if self._idle:
-                working = self._workers.working(self._idle)
+            if awaited := self._awaited():
+                working = self._workers.working(awaited)
                 self._watched_s = self._began_s + time.monotonic() - began
                 self._note(working)
             else:
@@ -77,19 +77,24 @@ class Aftermath:
     def _goes_on(self, waited_s: float) -> bool:
         if self._is_abandoned:
             return False
-        if not self._idle:
-            return waited_s < self._recovery_s and not self._game_over.is_set()
-        return self._began_s + waited_s < max(map(self._deadline_s, self._idle))
+        if self._awaited():
+            return True
+        return waited_s < self._recovery_s and not self._game_over.is_set()
+
+    def _awaited(self) -> set[Link]:
+        return self._idle - self._overdue_since_s.keys()
 
     def _deadline_s(self, link: Link) -> float:
         """The time of the game day until which an idle worker is watched."""
         deadline_s = self._began_s + self._recovery_s
-        if link in self._working_since_s:
-            # One that has come back just in time gets the time to show that it stays.
-            return max(deadline_s, self._working_since_s[link]) + LOOKS_MAX * LOOK_S
         _, queue = link
         if queue in self._answering_since_s:
-            return max(deadline_s, self._answering_since_s[queue] + RECONNECT_S)
+            # It is not to blame for the queue's slow start, but gains no more time than that has cost it.
+            reconnect_s = min(ASKS_WITHIN_S, self._recovery_s)
+            deadline_s = max(deadline_s, self._answering_since_s[queue] + reconnect_s)
+        if link in self._working_since_s:
+            # One that has come back just in time gets the time to show that it stays.
+            deadline_s = max(deadline_s, self._working_since_s[link]) + LOOKS_MAX * LOOK_S
         return deadline_s
 
     def _note(self, working: set[Link]) -> None:
@@ -100,6 +105,9 @@ class Aftermath:
         for link in working:
             if now_s >= self._working_since_s.setdefault(link, now_s) + STEADY_S:
                 self._idle.remove(link)
+        for link in self._awaited():
+            if now_s >= self._deadline_s(link):
+                self._overdue_since_s[link] = now_s
 
     def _exited(self) -> set[str]:
         containers = each_container(self._sandbox.containers())
@@ -128,7 +136,8 @@ class Aftermath:
         if self._done is None:
             return
         seen.is_final = self._is_final
-        seen.watched_s = self._watched_s
+        # A finding says for how long a worker was down, which must be true of each.
+        seen.watched_s = min(self._overdue_since_s.values(), default=self._watched_s)
         if not self._idle:
             seen.healthy_s = max([seen.healthy_s, *self._working_since_s.values()])
         if self._is_final:

@@ -24,7 +24,7 @@ from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
 from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.recreation import Recreation
 from chaos.audit.data.volumes import DATABASES_MAX
-from chaos.audit.data.workers import Workers
+from chaos.audit.data.workers import ASKS_WITHIN_S, Workers
 from chaos.audit.discovery.startup import PATIENCE_S, Startup, usual_recovery_s
 from chaos.audit.judging.routes import Observation, Route
 from chaos.audit.load.journeys import Trials
@@ -58,8 +58,6 @@ from reports.rundir import Event
 
 PROBES = 3
 OLD_RECHECK_S = 2.0
-WORKERS_S = 15.0
-"""A worker that is well asks for a job within so long."""
 
 
 class NamesNoCopy(InputError):
@@ -169,7 +167,7 @@ class Runner:
             return False
         if redirects_at(self.sandbox, traffic, self.layout.pages):
             return False
-        return not self._idle_workers(WORKERS_S)
+        return not self._idle_workers(ASKS_WITHIN_S)
 
     def files(self, experiment: Experiment) -> tuple[Path, Path]:
         """The experiment's playbook and target file."""
@@ -230,7 +228,7 @@ class Runner:
         self.sandbox.sleep(0)
         is_first, self.is_fresh = self.is_fresh, False
         # Or this fault would be blamed for what an earlier one has done.
-        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(WORKERS_S)):
+        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(ASKS_WITHIN_S)):
             worker, queue = min(idle)
             return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
         self._log_files = LogFiles(self.sandbox, self.layout)

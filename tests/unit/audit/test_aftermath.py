@@ -11,27 +11,30 @@ from chaos.audit.playing import aftermath
 from tests.helpers.in_process.audits import CRASH, ERROR, LAYOUT, audited, seen
 
 LINK = ("client", "redis")
-NEVER_BACK = ("fragile", "redis")
+OTHER = ("other", "redis")
 
 
-def watched(monkeypatch, works_at, status="running", answers_at=0, look_s=1, others=()):
-    """What 20 s show of a worker that is at work in the seconds for which ``works_at`` is true.
+def watched(monkeypatch, works_at, status="running", answers_at=0, look_s=1, other_works_at=None, recovery_s=20):
+    """What is seen of a worker that is at work in the seconds for which ``works_at`` is true.
 
-    Its queue answers from second ``answers_at`` on. The ``others`` never work.
+    Its queue answers from second ``answers_at`` on. With ``other_works_at``, there is a second worker.
     """
     clock, gave_up = SimpleNamespace(now=0.0), []
+    schedules = {LINK: works_at}
+    if other_works_at:
+        schedules[OTHER] = other_works_at
 
     def working(links):
         clock.now += look_s
         workers.unobservable = {"redis": "NOPERM"} if clock.now < answers_at else {}
-        return links & {LINK} if works_at(clock.now) else set()
+        return {link for link in links if schedules[link](clock.now)}
 
     workers = SimpleNamespace(working=working, unobservable={})
     monkeypatch.setattr(aftermath, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(aftermath, "Workers", lambda *_: workers)
     sandbox = SimpleNamespace(containers=lambda: {"client": [{"Id": "1", "State": {"Status": status}}]})
-    layout = replace(LAYOUT, consumers={LINK, *others})
-    watch = aftermath.Aftermath(sandbox, layout, 20, lambda: gave_up.append(clock.now))
+    layout = replace(LAYOUT, consumers=set(schedules))
+    watch = aftermath.Aftermath(sandbox, layout, recovery_s, lambda: gave_up.append(clock.now))
     watch.begin(100)
     watch.add_to(evidence := Observation())
     return evidence, gave_up
@@ -56,14 +59,33 @@ def test_a_worker_that_runs_without_taking_jobs_is_down(monkeypatch, seconds):
 
 @pytest.mark.parametrize(("look_s", "back_s"), [(1, 19), (9, 27)], ids=["quick looks", "slow looks"])
 def test_a_worker_that_is_back_at_the_last_look_is_not_blamed_with_one_that_is_not(monkeypatch, look_s, back_s):
-    evidence, _ = watched(monkeypatch, lambda at: at >= back_s, look_s=look_s, others=[NEVER_BACK])
-    assert list(evidence.down) == ["fragile"]
+    evidence, _ = watched(monkeypatch, lambda at: at >= back_s, look_s=look_s, other_works_at=lambda _: False)
+    assert list(evidence.down) == ["other"]
+
+
+def test_a_late_worker_does_not_share_the_time_that_another_is_given(monkeypatch):
+    evidence, _ = watched(monkeypatch, lambda at: at >= 21, other_works_at=lambda at: at in (19, 26))
+    assert (list(evidence.down), evidence.watched_s) == (["client"], 120)
+
+
+@pytest.mark.parametrize(
+    ("answers_at", "back_s", "down"),
+    [(0, 5, []), (0, 7, ["client"]), (4, 9, []), (4, 10, ["client"])],
+)
+def test_a_short_time_for_recovery_grows_only_by_the_absence_of_the_queue(monkeypatch, answers_at, back_s, down):
+    evidence, _ = watched(monkeypatch, lambda at: at >= back_s, answers_at=answers_at, recovery_s=5)
+    assert list(evidence.down) == down
 
 
 @pytest.mark.parametrize(("back_s", "down"), [(30, []), (40, ["client"])])
 def test_a_worker_is_not_blamed_for_the_slow_start_of_its_queue(monkeypatch, back_s, down):
     evidence, _ = watched(monkeypatch, lambda at: at >= back_s, answers_at=19)
     assert list(evidence.down) == down
+
+
+def test_a_worker_that_greets_a_late_queue_keeps_the_time_that_it_was_given(monkeypatch):
+    evidence, _ = watched(monkeypatch, lambda at: at == 19 or at >= 30, answers_at=19)
+    assert evidence.down == {}
 
 
 def test_a_queue_that_cannot_be_asked_proves_nothing(monkeypatch):

@@ -1,41 +1,37 @@
-"""The guides' commands run, and print what the guides show."""
+"""The guides' commands run, and print what the guides show.
 
-import os
-import shutil
-import sys
-from pathlib import Path
+A guide that needs hosts, Kubernetes or several engines has its test beside the fixture that provides them.
+"""
 
 import pytest
 
 from tests.e2e.audit.images import monitoring_stand_ins, stand_ins
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.places import DOCS
-from tests.helpers.platform.guides import Reader, steps_of
+from tests.helpers.platform.guides import follow_guide, need_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 FOLDERS = [DOCS / "applications", DOCS / "game-days", DOCS / "monitoring", DOCS / "database"]
-ON_DOCKER = "<!-- needs Docker -->"
-"""Other steps play the same ways in on containers, so only ``make test-repeats`` follows such a guide."""
 
 
-def guides():
+def guides_that_need(need):
     for page in sorted(page for folder in FOLDERS for page in folder.glob("*.md")):
         text = page.read_text()
-        marks = [pytest.mark.docker, pytest.mark.root, pytest.mark.repeat] if ON_DOCKER in text else []
-        if "```console" in text:
-            yield pytest.param(text, id=f"{page.parent.name}-{page.stem}", marks=marks)
+        if need_of(text) == need:
+            yield pytest.param(text, id=f"{page.parent.name}-{page.stem}")
 
 
-@pytest.mark.parametrize("text", list(guides()))
+@pytest.mark.parametrize("text", list(guides_that_need(None)))
 def test_a_reader_gets_what_the_guide_shows(text, tmp_path):
-    home = tmp_path / "home"
-    shutil.copytree(DOCS / "examples", home / "docs" / "examples")
-    env = Blackstart(tmp_path, "docker").env | {"COLUMNS": "120", "PYTHONUNBUFFERED": "1"}
-    env["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"
-    if ON_DOCKER in text:
-        env |= stand_ins() | monitoring_stand_ins()
-        env["IMAGE"] = env["PYTHON_IMAGE"]  # it has etcd, too
-    with Reader(home, env) as reader:
-        for step in steps_of(text):
-            reader.follow(step)
+    follow_guide(text, Blackstart(tmp_path, "docker"))
+
+
+@pytest.mark.docker
+@pytest.mark.root
+@pytest.mark.repeat  # other steps play the same ways in on containers
+@pytest.mark.parametrize("text", list(guides_that_need("Docker")))
+def test_a_reader_with_docker_gets_what_the_guide_shows(text, tmp_path):
+    images = stand_ins() | monitoring_stand_ins()
+    with_etcd = images["PYTHON_IMAGE"]
+    follow_guide(text, Blackstart(tmp_path, "docker"), IMAGE=with_etcd, **images)

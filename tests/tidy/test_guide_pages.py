@@ -9,13 +9,13 @@ import pytest
 from chaos import cli
 from chaos.commands import registry
 from tests.helpers.places import DOCS, ROOT
+from tests.helpers.platform.guides import need_of
 
 GUIDES = sorted(
     page for folder in ("applications", "game-days", "monitoring", "database") for page in (DOCS / folder).glob("*.md")
 )
 WORDS_MAX = 2000
 """Ten minutes of reading."""
-NEED_OTHER_MACHINES = {"hosts", "kubernetes", "engines"}
 
 
 def name_of(page):
@@ -43,7 +43,14 @@ def unknown_options(text):
 def test_a_guide_is_short_and_shows_a_command_with_its_output(page):
     text = page.read_text()
     assert len(text.split()) <= WORDS_MAX, "move the edge cases to the reference"
-    assert "```console" in text or page.stem in NEED_OTHER_MACHINES
+    assert "```console" in text
+
+
+def test_a_guide_that_needs_other_machines_has_a_test_of_its_own():
+    tests = "".join(path.read_text() for path in (ROOT / "tests").rglob("test_guide.py"))
+    for page in GUIDES:
+        if need_of(page.read_text()) not in (None, "Docker"):
+            assert page.relative_to(DOCS).as_posix() in tests
 
 
 @pytest.mark.long

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -19,21 +17,10 @@ from cluster.runtime.swarm import link
 from reports.rundir.clock import Offset
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.platform.machines import PORTABLE, keeps_the_contract
-from tests.helpers.programs import lacks
-from tests.helpers.servers.engines import Machine, engines, share_images
+from tests.helpers.servers.engines import Machine, share_images
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(900)]
 DAY = str(Path(__file__).with_name("day.yaml"))
-
-
-@pytest.fixture
-def machines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[Machine]]:
-    if os.geteuid() != 0 or not all(map(shutil.which, ("dockerd", "/usr/sbin/sshd"))):
-        lacks("wants root, dockerd and sshd")
-    with engines(tmp_path / "keys") as (by_place, env):
-        for name, value in (*env.items(), *zip(("ENGINE_A", "ENGINE_B", "ENGINE_C"), by_place, strict=True)):
-            monkeypatch.setenv(name, value)
-        yield list(by_place.values())
 
 
 @pytest.mark.parametrize("blackstart", ["local"], indirect=True)  # which asks for no engine of the machine's

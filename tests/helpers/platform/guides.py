@@ -7,19 +7,24 @@ any word, and ``...`` any text. Comments right above a block change that:
 - ``<!-- background -->``: the command is left running once it has printed those lines, until the guide ends;
 - ``<!-- exit 1 -->``: the last command's exit code, which is otherwise that of the verdict shown, or 0;
 - ``<!-- setup: COMMAND -->``: what the reader is assumed to have done; a command that ends in ``&`` keeps running.
+
+A comment below the title, such as ``<!-- needs Docker -->``, says what the reader must have besides Blackstart.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import subprocess
+import sys
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.helpers.blackstart import wait_until
+from tests.helpers.blackstart import Blackstart, wait_until
+from tests.helpers.places import DOCS
 
 BLOCK = re.compile(r"((?:^<!-- .* -->\n)*)^```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
 FILE_NAME = re.compile(r"(?:#|//|--) ([\w./-]+\.\w+)(?::.*)?\n")
@@ -37,6 +42,11 @@ class Command(NamedTuple):
     shown: str = ""
     exit_code: int | None = 0
     """None if it keeps running."""
+
+
+def need_of(page: str) -> str | None:
+    need = re.search(r"^<!-- needs (.*) -->$", page, re.MULTILINE)
+    return need[1] if need else None
 
 
 def steps_of(page: str) -> list[File | Command]:
@@ -117,6 +127,17 @@ class Reader(ExitStack):
         said = f"$ {command.line}\n{log.read_text()}"
         assert process.poll() == command.exit_code, said
         assert first_missing(command.shown, log.read_text()) is None, said
+
+
+def follow_guide(page: str, blackstart: Blackstart, **variables: str) -> None:
+    """Follow a guide in a new folder that has the manual's examples, with this checkout's ``blackstart``."""
+    home = blackstart.home / "home"
+    shutil.copytree(DOCS / "examples", home / "docs" / "examples")
+    env = blackstart.env | {"COLUMNS": "120", "PYTHONUNBUFFERED": "1"} | variables
+    env["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"
+    with Reader(home, env) as reader:
+        for step in steps_of(page):
+            reader.follow(step)
 
 
 def _interrupt(process: subprocess.Popen[bytes]) -> None:

@@ -24,7 +24,7 @@ def guides_that_need(need):
 
 @pytest.mark.parametrize("text", list(guides_that_need(None)))
 def test_a_reader_gets_what_the_guide_shows(text, tmp_path):
-    follow_guide(text, Blackstart(tmp_path, "docker"))
+    follow_guide(text, Blackstart(tmp_path, "docker"), DOCS / "examples")
 
 
 @pytest.mark.docker
@@ -34,4 +34,4 @@ def test_a_reader_gets_what_the_guide_shows(text, tmp_path):
 def test_a_reader_with_docker_gets_what_the_guide_shows(text, tmp_path):
     images = stand_ins() | monitoring_stand_ins()
     with_etcd = images["PYTHON_IMAGE"]
-    follow_guide(text, Blackstart(tmp_path, "docker"), IMAGE=with_etcd, **images)
+    follow_guide(text, Blackstart(tmp_path, "docker"), DOCS / "examples", DOCS / "game-days", IMAGE=with_etcd, **images)

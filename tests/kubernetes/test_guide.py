@@ -25,7 +25,8 @@ def test_a_reader_with_kubernetes_gets_what_the_guide_shows(kubernetes, tmp_path
         "IMAGE": kubernetes.image,
         "ETCD_IMAGE": kubernetes.image,
     }
+    page = (DOCS / "game-days/kubernetes.md").read_text()
     try:
-        follow_guide((DOCS / "game-days/kubernetes.md").read_text(), Blackstart(tmp_path, "kubernetes"), **variables)
+        follow_guide(page, Blackstart(tmp_path, "kubernetes"), DOCS / "examples/kubernetes", **variables)
     finally:
         kubernetes.kubectl("delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false")

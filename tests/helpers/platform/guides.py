@@ -2,7 +2,7 @@
 
 A block whose first line is a comment with a file's name is written to that file. In a ``console`` block, each line
 that begins with ``$`` is run, and the lines below it must be in its output, in that order. Words with a digit match
-any word, and ``...`` any text. Comments right above a block change that:
+any word, ``are`` also matches ``is``, and ``...`` matches any text. Comments right above a block change that:
 
 - ``<!-- background -->``: the command is left running once it has printed those lines, until the guide ends;
 - ``<!-- exit 1 -->``: the last command's exit code, which is otherwise that of the verdict shown, or 0;
@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.helpers.blackstart import Blackstart, wait_until
-from tests.helpers.places import DOCS
+from tests.helpers.places import ROOT
 
 BLOCK = re.compile(r"((?:^<!-- .* -->\n)*)^```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
 FILE_NAME = re.compile(r"(?:#|//|--) ([\w./-]+\.\w+)(?::.*)?\n")
@@ -79,12 +79,19 @@ def first_missing(shown: str, output: str) -> str | None:
     text, position = " ".join(output.split()), 0
     for line in shown.splitlines():
         for part in line.split("..."):
-            words = [r"\S+" if re.search(r"\d", word) else re.escape(word) for word in part.split()]
-            match = re.compile(" ".join(words)).search(text, position)
+            match = re.compile(" ".join(map(_pattern_of, part.split()))).search(text, position)
             if match is None:
                 return line
             position = match.end()
     return None
+
+
+def _pattern_of(word: str) -> str:
+    if re.search(r"\d", word):
+        return r"\S+"
+    if word == "are":  # a number that varies may be 1
+        return "(?:are|is)"
+    return re.escape(word)
 
 
 class Reader(ExitStack):
@@ -129,10 +136,12 @@ class Reader(ExitStack):
         assert first_missing(command.shown, log.read_text()) is None, said
 
 
-def follow_guide(page: str, blackstart: Blackstart, **variables: str) -> None:
-    """Follow a guide in a new folder that has the manual's examples, with this checkout's ``blackstart``."""
+def follow_guide(page: str, blackstart: Blackstart, *copied: Path, **variables: str) -> None:
+    """Follow a guide in a new folder, which stands for a checkout and has the folders ``copied`` of this one."""
     home = blackstart.home / "home"
-    shutil.copytree(DOCS / "examples", home / "docs" / "examples")
+    home.mkdir()
+    for folder in copied:
+        shutil.copytree(folder, home / folder.relative_to(ROOT))
     env = blackstart.env | {"COLUMNS": "120", "PYTHONUNBUFFERED": "1"} | variables
     env["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"
     with Reader(home, env) as reader:

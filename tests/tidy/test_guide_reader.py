@@ -23,6 +23,7 @@ def follow(tmp_path, page):
         "<!-- exit 1 -->\n```console\n$ false\n```",
         "```console\n$ echo FAILED it did; false\nFAILED  it did\n```",
         "<!-- background -->\n```console\n$ echo ready; exec sleep 600\nready\n```",
+        "```console\n$ printf 'bs%s' 123abc\n$ echo bs000000 | grep abc\n```",
         "<!-- setup: touch b -->\n```console\n$ ls\na.yaml\nb\n```",
     ],
 )

@@ -8,6 +8,8 @@ any word, ``are`` also matches ``is``, and ``...`` matches any text. Comments ri
 - ``<!-- exit 1 -->``: the last command's exit code, which is otherwise that of the verdict shown, or 0;
 - ``<!-- setup: COMMAND -->``: what the reader is assumed to have done; a command that ends in ``&`` keeps running.
 
+A cluster's id in a command stands for the one that was last printed.
+
 A comment below the title, such as ``<!-- needs Docker -->``, says what the reader must have besides Blackstart.
 """
 
@@ -28,6 +30,7 @@ from tests.helpers.places import ROOT
 
 BLOCK = re.compile(r"((?:^<!-- .* -->\n)*)^```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
 FILE_NAME = re.compile(r"(?:#|//|--) ([\w./-]+\.\w+)(?::.*)?\n")
+CLUSTER_ID = re.compile(r"\bbs[0-9a-f]{6}\b")
 EXIT_CODES = {"FAILED": 1, "INVALID": 3, "ABORTED": 3}
 COMMAND_S = 900.0
 
@@ -102,6 +105,7 @@ class Reader(ExitStack):
         self._home = self._cwd = home
         self._env = env
         self._count = 0
+        self._cluster = ""
 
     def follow(self, step: File | Command) -> None:
         if isinstance(step, File):
@@ -117,10 +121,11 @@ class Reader(ExitStack):
     def _run(self, command: Command) -> None:
         self._count += 1
         log = self._home.parent / f"output-{self._count}.txt"
+        line = CLUSTER_ID.sub(self._cluster, command.line)
         with log.open("w") as output:
             streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
             process = subprocess.Popen(
-                ["bash", "-c", command.line], cwd=self._cwd, env=self._env, start_new_session=True, **streams
+                ["bash", "-c", line], cwd=self._cwd, env=self._env, start_new_session=True, **streams
             )
         self.callback(_interrupt, process)
 
@@ -134,6 +139,8 @@ class Reader(ExitStack):
         said = f"$ {command.line}\n{log.read_text()}"
         assert process.poll() == command.exit_code, said
         assert first_missing(command.shown, log.read_text()) is None, said
+        if printed := CLUSTER_ID.search(log.read_text()):
+            self._cluster = printed[0]
 
 
 def follow_guide(page: str, blackstart: Blackstart, *copied: Path, **variables: str) -> None:

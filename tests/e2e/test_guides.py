@@ -3,6 +3,8 @@
 A guide that needs hosts, Kubernetes or several engines has its test beside the fixture that provides them.
 """
 
+import secrets
+
 import pytest
 
 from tests.e2e.audit.images import monitoring_stand_ins, stand_ins
@@ -32,6 +34,7 @@ def test_a_reader_gets_what_the_guide_shows(text, tmp_path):
 @pytest.mark.repeat  # other steps play the same ways in on containers
 @pytest.mark.parametrize("text", list(guides_that_need("Docker")))
 def test_a_reader_with_docker_gets_what_the_guide_shows(text, tmp_path):
-    images = stand_ins() | monitoring_stand_ins()
-    with_etcd = images["PYTHON_IMAGE"]
-    follow_guide(text, Blackstart(tmp_path, "docker"), DOCS / "examples", DOCS / "game-days", IMAGE=with_etcd, **images)
+    variables = stand_ins() | monitoring_stand_ins()
+    variables["IMAGE"] = variables["PYTHON_IMAGE"]  # it has etcd, too
+    variables["PROJECT"] = f"guide{secrets.token_hex(3)}"  # it is removed with its volumes, so it must be nobody's
+    follow_guide(text, Blackstart(tmp_path, "docker"), DOCS / "examples", DOCS / "game-days", **variables)

@@ -43,7 +43,7 @@ test: system system-test venv ## set everything up and run the tests (PYTEST=...
 test-slow: system system-test venv ## the tests that need many seconds: long simulations, whole game days, earlier releases, etcd and Redis
 	$(BIN)/pytest -m "slow and not repeat"
 
-test-all: ## every step of CI that is due, without a time limit (ARGS=... for single steps)
+test-all: ## every step of CI, without a time limit (ARGS=... for single steps)
 	.ci/run --all $(ARGS)
 
 test-repeats: system system-test venv ## further plays of what test-all plays once, and 200 more seeds (ARGS=... for flags of pytest)

@@ -31,7 +31,8 @@ class Job:
         # An empty name defers nothing, so a test has one replay at most.
         environment["BLACKSTART_TEST_DEFERRED"] = "" if is_replay else str(self._deferred)
         self._began = time.monotonic()
-        self._hangs_at = self._began + 60 * (HANG_FACTOR * step.minutes + COLD_CACHES_MINUTES)
+        self.waited_s = 0.0
+        """For how long other steps had the processors."""
         self._killed_at = float("inf")
         with self.log.open("w") as log:
             self._process = subprocess.Popen(
@@ -50,6 +51,10 @@ class Job:
         return time.monotonic() - self._began
 
     @property
+    def minutes_of_work(self) -> float:
+        return (self.seconds - self.waited_s) / 60
+
+    @property
     def has_passed(self) -> bool:
         return self._process.returncode == 0 and not self.stopped_because
 
@@ -57,16 +62,13 @@ class Job:
         """The ids of the tests whose game day a busy host made invalid: see tests/helpers/plugins/busy_host.py."""
         return self._deferred.read_text().splitlines()
 
-    def allow_more(self, seconds: float) -> None:
-        self._hangs_at += seconds
-
     def has_ended(self) -> bool:
         """Call this often: it also enforces the time limit."""
         if self._process.poll() is not None:
             if self.stopped_because:
                 self._signal(signal.SIGKILL)  # children that have outlived it
             return True
-        if time.monotonic() > self._hangs_at:
+        if self.minutes_of_work > HANG_FACTOR * self.step.minutes + COLD_CACHES_MINUTES:
             self.stop("it hung")
         if time.monotonic() > self._killed_at:
             self._signal(signal.SIGKILL)

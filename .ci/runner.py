@@ -1,7 +1,7 @@
 """Run the steps of CI.
 
-Without arguments this is a landing, the check that a commit must pass to reach main: the steps that always run, and as
-many of the due ones as fit into 70 minutes. A step is due if a file that it uses has changed since its recorded pass.
+Without arguments this is a landing, the check that a commit must pass to reach main: `make lint` and `make test`, then
+the steps whose subject has changed most recently, and then others, as far as they fit into 70 minutes.
 """
 
 from __future__ import annotations
@@ -12,17 +12,18 @@ import signal
 import sys
 import time
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from history import History
 from job import Job
 from passes import Passes
-from steps import PHASES, PYTEST, STEPS, Lane, Step
+from steps import ALWAYS, PHASES, PYTEST, STEPS, Lane, Step
 
 ROOT = Path(__file__).resolve().parents[1]
 BUDGET_MINUTES = 70
-"""A landing starts a due step only if it is expected to end by then, at the pace of the steps so far."""
+"""A landing starts a step only if it is expected to end by then, at the pace of the steps so far."""
 DEADLINE_MINUTES = 85
 """A landing stops what still runs by then: the CI service would end it at 90 minutes, without a table. The time beyond
 the budget is for cold caches, and for steps that hang."""
@@ -31,7 +32,6 @@ REPLAY_MINUTES = 3
 POLL_S = 0.2
 
 PASSED, FAILED, KEPT, NOT_RUN, DUE = "passed", "FAILED", "kept", "NOT RUN", "due"
-INTERRUPTED = "interrupted"
 Lanes = Mapping[Lane, Sequence[Step]]
 
 
@@ -42,37 +42,38 @@ class Result(NamedTuple):
 
 
 class Run:
-    """Runs steps in their lanes, and collects the results."""
+    """Runs steps in their lanes, and collects the results. With a ``history`` it is a landing."""
 
-    def __init__(self, lanes: Lanes, root: Path, *, is_landing: bool, are_named: bool = False) -> None:
-        self._lanes, self._root, self._is_landing = lanes, root, is_landing
-        self._passes = Passes(root)
+    def __init__(self, lanes: Lanes, root: Path, history: History | None = None, *, are_named: bool = False) -> None:
+        self._lanes, self._root, self._history = lanes, root, history
+        self._passes = None if history else Passes(root)
         self._began = time.monotonic()
         self._jobs: dict[Lane, Job] = {}
         self._deferred: dict[Step, list[str]] = {}
-        self._uncommitted: dict[str, list[str]] = {}
-        """By step, its files that had uncommitted changes when it started."""
         self._stopped_because = ""
         self.results: dict[str, Result] = {}
         self._queue: list[tuple[Lane, Step]] = []
-        """The steps to run, the most urgent first."""
+        """The steps that have not started, the most urgent first."""
         for lane, steps in lanes.items():
             for step in steps:
-                why = "it is named" if are_named and lane is not Lane.SET_UP else self._why_run(lane, step)
-                if why:
-                    self._queue.append((lane, step))
-                    self.results[step.name] = Result(DUE, why)
+                if self._passes and step in self._passes and lane is not Lane.SET_UP and not are_named:
+                    self.results[step.name] = Result(KEPT, "it has passed on these files")
                 else:
-                    self.results[step.name] = Result(KEPT, "what it uses is unchanged since it passed")
-        if is_landing:
-            always = [(lane, step) for lane, step in self._queue if step.always]
-            others = [(lane, step) for lane, step in self._queue if not step.always]
-            self._queue = always + sorted(others, key=lambda entry: self._passes.turn(entry[1]))
+                    self._queue.append((lane, step))
+                    self.results[step.name] = Result(DUE, self._why_run(lane, step))
+        if history:
+            always = [(lane, step) for lane, step in self._queue if lane in ALWAYS]
+            others = [(lane, step) for lane, step in self._queue if lane not in ALWAYS]
+            self._queue = always + sorted(others, key=lambda entry: history.turn(entry[1]))
 
     def _why_run(self, lane: Lane, step: Step) -> str:
-        if lane is Lane.SET_UP or (step.always and self._is_landing):
+        if self._history is None:
+            return "it was asked for"
+        if lane in ALWAYS:
             return "it always runs"
-        return self._passes.why_due(step)
+        if change := self._history.last_changes.get(step.name):
+            return f"{change.file} changed in HEAD~{change.commits_ago}"
+        return "its subject has not changed lately"
 
     @property
     def minutes(self) -> float:
@@ -91,26 +92,45 @@ class Run:
     def stop(self, why: str) -> None:
         self._stopped_because = self._stopped_because or why
 
-    def _run_lanes(self, lanes: Sequence[Lane]) -> None:
-        while self._jobs or any(lane in lanes for lane, _ in self._queue):
-            for lane, step in list(self._queue):
-                if lane not in lanes or lane in self._jobs:
-                    continue
-                if why := self._why_not_start(lane, step):
-                    self.results[step.name] = Result(NOT_RUN, f"{why}; due because {self.results[step.name].note}")
-                else:
-                    self._uncommitted[step.name] = self._passes.uncommitted(step)
-                    self._start(lane, step)
-                self._queue.remove((lane, step))
-            self._watch()
+    def rehearse(self) -> None:
+        """Run nothing, but mark the steps that would not fit at their expected times."""
+        self._leave_out(set(self._queue).difference(self._plan()))
 
-    def _why_not_start(self, lane: Lane, step: Step) -> str:
+    def _run_lanes(self, lanes: Sequence[Lane]) -> None:
+        while True:
+            for lane, step in self._plan():
+                if lane in lanes and lane not in self._jobs:
+                    self._queue.remove((lane, step))
+                    self._start(lane, step)
+            if not self._jobs:
+                break
+            self._wait_for_a_step()
+        self._leave_out([(lane, step) for lane, step in self._queue if lane in lanes])
+
+    def _leave_out(self, entries: Iterable[tuple[Lane, Step]]) -> None:
+        why = self._stopped_because or "no time left"
+        for lane, step in entries:
+            self._queue.remove((lane, step))
+            self.results[step.name] = Result(NOT_RUN, f"{why}; {self.results[step.name].note}")
+
+    def _plan(self) -> list[tuple[Lane, Step]]:
+        """The steps of the queue that are to run. In a landing, none may take the time of a more urgent one."""
         if self._stopped_because:
-            return self._stopped_because
-        if step.always or not self._is_landing:
-            return ""
-        needed = step.minutes + self._minutes_of_rivals(lane) + self._minutes_alone_before(lane, step)
-        return "no time left" if self.minutes + self._slowness() * needed > BUDGET_MINUTES else ""
+            return []
+        if self._history is None:
+            return list(self._queue)
+        slowness = self._slowness()
+        booked = dict.fromkeys(Lane, 0.0)
+        for lane, job in self._jobs.items():
+            booked[lane] = max(0, slowness * job.step.minutes - job.minutes_of_work)
+        booked[Lane.ALONE] += slowness * REPLAY_MINUTES * sum(map(len, self._deferred.values()))
+        planned = []
+        for lane, step in self._queue:
+            with_it = booked | {lane: booked[lane] + slowness * step.minutes}
+            if lane in ALWAYS or self.minutes + _minutes_of(with_it) <= BUDGET_MINUTES:
+                booked = with_it
+                planned.append((lane, step))
+        return planned
 
     def _slowness(self) -> float:
         """How many times longer than expected the steps have taken on this machine; at least 1.
@@ -123,55 +143,39 @@ class Run:
         taken_s = sum(self.results[step.name].seconds for step in ended)
         return max(1, taken_s / expected_s) if expected_s else 1
 
-    def _minutes_of_rivals(self, lane: Lane) -> float:
-        """At worst, the background gets no processor until the steps beside it have ended. Their times then add up."""
-        if lane is Lane.BACKGROUND:
-            return max((job.step.minutes for job in self._jobs.values()), default=0)
-        background = self._jobs.get(Lane.BACKGROUND)
-        return background.step.minutes if background else 0
-
-    def _minutes_alone_before(self, lane: Lane, step: Step) -> float:
-        """The time of what runs alone at the end, but is more urgent than this step."""
-        more_urgent = self._queue[: self._queue.index((lane, step))]
-        steps = sum(other.minutes for its_lane, other in more_urgent if its_lane is Lane.ALONE)
-        return steps + REPLAY_MINUTES * sum(map(len, self._deferred.values()))
-
     def _start(self, lane: Lane, step: Step, *, is_replay: bool = False) -> None:
         job = Job(step, self._root, in_background=lane is Lane.BACKGROUND, is_replay=is_replay)
         self._jobs[lane] = job
         self._say(f"{step.name} starts, with its output in {job.log.relative_to(self._root)}: {step.command}")
 
-    def _watch(self) -> None:
-        time.sleep(POLL_S)
-        if self._is_landing and self.minutes > DEADLINE_MINUTES:
-            self.stop(f"the landing took {DEADLINE_MINUTES} minutes")
-        if Lane.BACKGROUND in self._jobs and len(self._jobs) > 1:
-            self._jobs[Lane.BACKGROUND].allow_more(POLL_S)  # it waits for a processor, and does not hang
-        for lane, job in list(self._jobs.items()):
-            if self._stopped_because:
-                job.stop(self._stopped_because)
-            if job.has_ended():
-                del self._jobs[lane]
-                self._conclude(lane, job)
+    def _wait_for_a_step(self) -> None:
+        running = len(self._jobs)
+        while len(self._jobs) == running:
+            time.sleep(POLL_S)
+            if self._history and self.minutes > DEADLINE_MINUTES:
+                self.stop(f"the landing took {DEADLINE_MINUTES} minutes")
+            if Lane.BACKGROUND in self._jobs and running > 1:
+                self._jobs[Lane.BACKGROUND].waited_s += POLL_S
+            for lane, job in list(self._jobs.items()):
+                if self._stopped_because:
+                    job.stop(self._stopped_because)
+                if job.has_ended():
+                    del self._jobs[lane]
+                    self._conclude(job)
 
-    def _conclude(self, lane: Lane, job: Job) -> None:
-        step, before = job.step, self.results[job.step.name]
+    def _conclude(self, job: Job) -> None:
+        step, before = self._step_named(job.step.name), self.results[job.step.name]
         seconds = before.seconds + job.seconds
         if not job.has_passed:
             result = Result(FAILED, job.stopped_because or f"see {job.log.relative_to(self._root)}", seconds)
-            if job.stopped_because != INTERRUPTED:
-                self._passes.forget(step)
         elif tests := job.deferred_tests():
             result = Result(NOT_RUN, f"a busy host has made it play {len(tests)} of its tests again, alone", seconds)
             self._deferred[step] = tests
-        elif lane is Lane.SET_UP:
-            result = Result(PASSED, before.note, seconds)
-        elif files := self._uncommitted[step.name] or self._passes.uncommitted(self._step_named(step.name)):
-            result = Result(PASSED, f"not recorded, since {files[0]} is not committed", seconds)
         else:
             result = Result(PASSED, before.note, seconds)
-            self._passes.record(self._step_named(step.name), seconds)
         self.results[step.name] = result
+        if self._passes:
+            self._passes.record(step, has_passed=result.word == PASSED)
         print(job.log.read_text(errors="replace"), end="")
         self._say(f"{step.name}: {result.word} after {clock(job.seconds)} ({result.note})")
 
@@ -193,8 +197,6 @@ class Run:
     def print_table(self) -> None:
         if self._stopped_because:
             print(f"=== stopped: {self._stopped_because}")
-        if left := self._names(NOT_RUN):
-            print(f"=== due, but not run: .ci/run {' '.join(left)}")
         row = "{:20} {:10} {:7} {:>6} {:>8}  {}".format
         print(row("step", "lane", "result", "time", "expected", "why"))
         for lane, steps in self._lanes.items():
@@ -204,7 +206,16 @@ class Run:
                 print(row(step.name, lane.name.lower(), word, taken, clock(60 * step.minutes), note))
         words = Counter(result.word for result in self.results.values())
         counts = [f"{count} {word}" for word, count in words.most_common()]
-        print(row("all", "", "", clock(60 * self.minutes), "", ", ".join(counts)), flush=True)
+        print(row("all", "", "", clock(60 * self.minutes), "", ", ".join(counts)))
+        changed = self._history.last_changes if self._history else {}
+        if untested := [name for name in changed if self.results[name].word == NOT_RUN]:
+            print(f"=== changed lately, but not run: .ci/run {' '.join(untested)}")
+
+
+def _minutes_of(booked: Mapping[Lane, float]) -> float:
+    """How long these lanes take together. At worst, the background gets no processor until the others have ended."""
+    in_foreground = [[booked[lane] for lane in phase if lane is not Lane.BACKGROUND] for phase in PHASES]
+    return sum(map(max, in_foreground)) + booked[Lane.BACKGROUND]
 
 
 def clock(seconds: float) -> str:
@@ -213,21 +224,25 @@ def clock(seconds: float) -> str:
 
 
 def main() -> int:
-    names = [step.name for steps in STEPS.values() for step in steps]
+    steps = [step for lane in STEPS.values() for step in lane]
     parser = argparse.ArgumentParser(".ci/run", description=__doc__)
-    parser.add_argument("--all", action="store_true", help="every step that is due, however long it takes")
-    parser.add_argument("--dry", action="store_true", help="run nothing; list the steps, and why they would run")
-    parser.add_argument("names", nargs="*", metavar="STEP", help="only these steps, due or not; --dry lists them")
+    parser.add_argument("--all", action="store_true", help="every step that has not passed on these files")
+    parser.add_argument("--dry", action="store_true", help="run nothing; list the steps, and which would run")
+    parser.add_argument("names", nargs="*", metavar="STEP", help="only these steps; --dry lists them")
     arguments = parser.parse_args()
-    if unknown := sorted(set(arguments.names) - set(names)):
+    if unknown := sorted(set(arguments.names) - {step.name for step in steps}):
         parser.error(f"there is no step {', '.join(unknown)}; --dry lists them")
     lanes = dict(STEPS)
     if arguments.names:
         for lane in set(lanes) - {Lane.SET_UP}:
             lanes[lane] = [step for step in lanes[lane] if step.name in arguments.names]
-    run = Run(lanes, ROOT, is_landing=not (arguments.all or arguments.names), are_named=bool(arguments.names))
+    is_landing = not (arguments.all or arguments.names)
+    history = History.of_checkout(ROOT, steps) if is_landing else None
+    run = Run(lanes, ROOT, history, are_named=bool(arguments.names))
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: run.stop(INTERRUPTED))
+        signal.signal(number, lambda *_: run.stop("interrupted"))
+    if arguments.dry:
+        run.rehearse()
     has_passed = arguments.dry or run.run()
     run.print_table()
     return 0 if has_passed else 1

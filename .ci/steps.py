@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
 from enum import Enum, auto
 from typing import NamedTuple
-
-from uses import AUDITS, BENCHMARKS, DATABASE, EXPLORER, ISOLATION, LIVE_PAGE, PODS, SEARCH, SWEEP, TARGET_FILES, Part
 
 
 class Lane(Enum):
@@ -27,6 +26,8 @@ class Lane(Enum):
 
 PHASES = ([Lane.SET_UP], [Lane.FIRST], [Lane.CLUSTERS, Lane.PROJECTS, Lane.BACKGROUND], [Lane.ALONE])
 """The lanes of a phase run side by side."""
+ALWAYS = (Lane.SET_UP, Lane.FIRST)
+"""Every landing runs these lanes."""
 
 
 class Step(NamedTuple):
@@ -34,82 +35,211 @@ class Step(NamedTuple):
     minutes: float
     """The expected time on two cores, beside the other lanes. In the background: if nothing else ran."""
     command: str
-    parts: tuple[Part, ...] | None = None
-    """The parts of the product that it uses besides the common ones (see uses.py); by default it uses every file."""
-    always: bool = False
-    """Every landing runs it, even if it is not due."""
+    subject: str = ""
+    """The files and folders that it is about, as a shell would write them: ``chaos/{search,cli.py} reports``.
 
+    A file belongs to the steps that name it or, if none does, the nearest folder above it.
+    """
+
+    @property
+    def paths(self) -> list[str]:
+        """Its subject, and the tests that its command names."""
+        paths = [word for word in shlex.split(self.command) if word.startswith("tests/")]
+        for word in self.subject.split():
+            folder, _, names = word.removesuffix("}").rpartition("{")
+            paths += [folder + name for name in names.split(",")]
+        return paths
+
+
+SHARED = """
+    {.ci,.gitignore,Makefile,pyproject.toml} tests/{conftest.py,helpers}
+    blackstart/{__init__.py,__main__.py,_shared,blocks.py,capabilities.py,change.py,checker.py,claims.py,client.py}
+    blackstart/{errors.py,excuses.py,fault.py,faults.py,history.py,machine.py,nodes.py,options.py,plugins.py,py.typed}
+    blackstart/{system.py,workload.py}
+    canaries/{__init__.py,alarms,conditions.py,config.py,driver.py,fleet.py,history,orders.py,port.py,probing.py}
+    canaries/{store.py,trouble.py,writer.py}
+    chaos/{__init__.py,actions.py,broken_pipe.py,cli.py,commands,engine,errors.py,exits.py,plain_text.py,planning}
+    chaos/playbook
+    cluster/{__init__.py,topology.py,world.py}
+    loadgen/{__init__.py,address.py,arrivals.py,distributions.py,driver.py,encoding.py,fleet.py,loop.py,plugin.py}
+    loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
+    reports/{__init__.py,all_figures.py,canaries.py,checkers,conclude.py,expectations.py,figures.py,first_violation.py}
+    reports/{judge.py,metrics.py,phrases.py,pressure.py,regressions.py,review,run_claims.py,rundir,system_report.py}
+    reports/{violations.py,wording.py}
+"""
+"""What most steps go through. It is the subject of the two that play each way in to the product."""
 
 PYTHON = ".venv/bin/python"
 PYTEST = ".venv/bin/pytest -q --durations=10"
 PLAYBOOKS = "tests/e2e/test_playbooks.py"
-RELEASES = "tests/e2e/test_releases.py"
-ON_KUBERNETES = "tests/kubernetes/test_database.py"
-
-OUR_DB = (DATABASE,)
-EXPLORING = (DATABASE, EXPLORER, SEARCH)
-COMPOSE = (AUDITS, SEARCH, TARGET_FILES)
-"""The tests on users' Compose projects have an installation from which the database has been taken away."""
-PRODUCT = (*EXPLORING, *COMPOSE, ISOLATION, LIVE_PAGE, PODS, SWEEP)
+GUIDES = "tests/e2e/test_guides.py"
+AUDIT = "tests/e2e/audit"
+PODS = "tests/kubernetes"
 
 
 def slow(arguments: str, markers: str = "slow") -> str:
     return f"{PYTEST} -m '{markers} and not repeat' {arguments}"
 
 
+# Keep a step below 18 minutes where its tests allow it: then any three fit into one landing.
 STEPS = {
     Lane.SET_UP: [
-        Step("servers", 0.5, ".ci/servers.sh", always=True),
-        Step("environment", 3, "make system system-test venv", always=True),
-        Step("doctor", 0.1, ".venv/bin/blackstart doctor", always=True),
+        Step("servers", 0.5, ".ci/servers.sh"),
+        Step("environment", 3, "make system system-test venv"),
+        Step("doctor", 0.1, ".venv/bin/blackstart doctor"),
     ],
     Lane.FIRST: [
-        Step("lint", 1, "make lint", always=True),
-        Step("test", 10, "make test", always=True),
+        Step("lint", 1, "make lint"),
+        Step("test", 11, "make test"),
     ],
     Lane.CLUSTERS: [
-        Step("installed", 9, slow("tests/e2e/test_installed.py"), (*EXPLORING, SWEEP, TARGET_FILES), always=True),
-        Step("playbooks-docker", 10, slow(f"{PLAYBOOKS} -k docker"), OUR_DB),
-        Step("playbooks-local", 12, slow(f"{PLAYBOOKS} -k local"), OUR_DB),
-        Step("game-days", 8, slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"), OUR_DB),
-        Step("engines", 5, slow("tests/e2e/engines"), OUR_DB),
-        Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", OUR_DB),
-        Step("clients", 4, f"{PYTHON} tests/scripts/clients.py", OUR_DB),
-        Step("integration", 14, slow("-n 2 --dist loadfile tests/integration"), (DATABASE, TARGET_FILES)),
-        Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded"), OUR_DB),
+        Step(
+            "installed",
+            9,
+            slow("tests/e2e/test_installed.py"),
+            SHARED + "blackstart/{boto3_session.py,pytest_plugin.py,sweep,testing.py} docs/example-plug-in",
+        ),
+        Step(
+            "playbooks-docker",
+            13,
+            slow(f"{PLAYBOOKS} -k docker"),
+            "{.dockerignore,Dockerfile} cluster/runtime/{docker.py,docker_network.py,image.py,recipe}",
+        ),
+        Step(
+            "playbooks-local",
+            15,
+            slow(f"{PLAYBOOKS} -k local", "slow and not alone"),
+            "cluster/{real,runtime/local.py} cluster/gameday/{faults,machines,supervisor}",
+        ),
+        Step(
+            "game-days",
+            10,
+            slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"),
+            "canaries/dynamodb chaos/commands/operating cluster/gameday loadgen/dynamodb",
+        ),
+        Step(
+            "engines",
+            9,
+            slow("tests/e2e/engines"),
+            "chaos/machines/agent/outpost.py cluster/{gameday/machines/swarm.py,runtime/swarm} "
+            "docs/database/engines.md",
+        ),
+        Step("contract", 2, f"{PYTHON} tests/scripts/contract.py", "cluster/{api,wire}"),
+        Step(
+            "clients",
+            4,
+            f"{PYTHON} tests/scripts/clients.py",
+            "blackstart/_shared/aws cluster/{api,wire} tests/scripts/real_clients",
+        ),
+        Step(
+            "integration",
+            13,
+            slow("-n 2 --dist loadfile tests/integration --ignore=tests/integration/hosts"),
+            "chaos/{faults,machines,nemesis} cluster/{growth.py,runtime} cluster/gameday/{commands/cluster,selftest}",
+        ),
+        Step("hosts", 7, slow("-n 2 tests/integration/hosts"), "chaos/machines/ssh docs/game-days/hosts.md"),
+        Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded"), "cluster/embedded"),
     ],
     Lane.PROJECTS: [
-        Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), COMPOSE, always=True),
+        Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), SHARED + "canaries/{monitor,notify,watch}"),
+        Step("pods", 17, slow(f"{PODS}/test_pods.py"), f"chaos/kubernetes {PODS}"),
         Step(
-            "kubernetes", 24, slow(f"tests/kubernetes --ignore={ON_KUBERNETES}"), (DATABASE, *COMPOSE, PODS, LIVE_PAGE)
+            "kubernetes",
+            14,
+            slow(f"{PODS}/test_chart.py {PODS}/test_drill.py {PODS}/test_guide.py {PODS}/test_kubeconfigs.py"),
+            "chaos/kubernetes/{chart,credentials.py,kubeconfig.py,proxy.py} docs/game-days/kubernetes.md",
         ),
-        Step("systems", 17, slow("-n 3 --dist loadfile tests/e2e/systems"), (*COMPOSE, ISOLATION, LIVE_PAGE)),
-        Step("audit", 24, slow("-n 3 tests/e2e/audit", "slow and not alone"), COMPOSE),
-        Step("journeys", 11, slow("-n 2 tests/e2e/journeys"), COMPOSE),
-        Step("alerts", 5, slow("-n 3 tests/e2e/alerts"), COMPOSE),
-        Step("search", 6, slow("-n 3 tests/e2e/search"), COMPOSE),
+        Step(
+            "systems",
+            14,
+            slow("-n 3 --dist loadfile tests/e2e/systems"),
+            "canaries/{client_store.py,monitor,notify,through_client.py} chaos/{machines/docker,systems} "
+            "loadgen/{clients,isolation,workloads} reports/checkers/{isolation,promises,workloads}",
+        ),
+        Step(
+            "audit",
+            14,
+            slow(f"-n 3 {AUDIT}/test_applications.py {AUDIT}/test_hidden_damage.py"),
+            f"chaos/{{audit,commands/compose}} reports/audit {AUDIT}",
+        ),
+        Step(
+            "audit-stores",
+            8,
+            slow(f"-n 3 {AUDIT}/test_stores.py {AUDIT}/test_application_objects.py", "slow and not alone"),
+            "chaos/audit/data",
+        ),
+        Step(
+            "audit-copies",
+            14,
+            slow(f"-n 3 {AUDIT}/test_private.py {AUDIT}/test_reboot.py {AUDIT}/test_from_outside.py"),
+            f"chaos/audit/{{copy,vm}} {AUDIT}/outsider.sh",
+        ),
+        Step("controls", 8, slow(f"-n 3 {AUDIT}/test_controls.py"), "chaos/audit/controls"),
+        Step(
+            "rehearsals",
+            10,
+            slow(f"-n 3 {AUDIT}/test_rehearsals.py", "slow and not alone"),
+            f"chaos/{{audit/rehearsals,playbook/rehearsals.py}} reports/rehearsals.py {AUDIT}/rehearsed",
+        ),
+        Step(
+            "journeys",
+            16,
+            slow("-n 2 tests/e2e/journeys"),
+            "blackstart/locust.py chaos/systems/journeys.py loadgen/{journey,locust_recorder.py}",
+        ),
+        Step(
+            "alerts",
+            6,
+            slow("-n 3 tests/e2e/alerts"),
+            "canaries/{journey_store.py,list_survey.py,rechecks.py,write_log.py} chaos/alerts reports/alerts",
+        ),
+        Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
         Step(
             "slow-units",
             7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
-            (*PRODUCT, BENCHMARKS),
+            "benchmarks blackstart/{chaostoolkit.py,emulators.py,seed_files.py} cluster/{gameday/serve,serving.py} "
+            "canaries/{admission.py,dashboard,metrics,owner.py,page.py,promtool,rules,sources,status} "
+            "reports/{histories,render}",
         ),
-        Step("guides", 3, slow("-n 2 tests/e2e/test_guides.py"), PRODUCT),
-        Step("lowest-versions", 1, "tests/scripts/lowest.sh", OUR_DB),
+        Step("guides", 3, slow(f"-n 2 {GUIDES}", "slow and not docker"), "docs/{database,monitoring}"),
+        Step("guides-docker", 17, slow(f"-n 3 {GUIDES}", "docker"), "docs/{applications,examples,game-days}"),
+        Step("lowest-versions", 1, "tests/scripts/lowest.sh", "pyproject.toml"),
     ],
     Lane.BACKGROUND: [
-        Step("seeds", 3, ".venv/bin/blackstart explore --seeds 100", EXPLORING, always=True),
-        Step("simulations", 12, slow("-n 2 tests/sim"), (*EXPLORING, LIVE_PAGE, BENCHMARKS)),
-        Step("playbooks-simulated", 5, slow(f"-n 2 {PLAYBOOKS} -k simulated"), OUR_DB),
-        Step("models", 6, slow("-n 2 tests/core tests/unit", "slow and deterministic"), (*PRODUCT, BENCHMARKS)),
-        Step("platforms", 2, "tests/scripts/platforms.sh", PRODUCT),
-        Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", EXPLORING),
+        Step(
+            "seeds",
+            3,
+            ".venv/bin/blackstart explore --seeds 100",
+            "cluster/{core,gameday/explore,node,sim,store} tests/plants/explored",
+        ),
+        Step("simulations", 12, slow("-n 2 tests/sim"), "cluster/{core,node,sim,store} cluster/gameday/reports"),
+        Step(
+            "playbooks-simulated",
+            5,
+            slow(f"-n 2 {PLAYBOOKS} -k simulated"),
+            "cluster/gameday/{actions,checks,planning,playbook,simulated} playbooks tests/plants",
+        ),
+        Step("models", 9, slow("-n 2 tests/core tests/unit", "slow and deterministic"), "cluster/specs"),
+        Step("platforms", 2, "tests/scripts/platforms.sh", "pyproject.toml"),
+        Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", "cluster/sim/loop.py"),
     ],
     Lane.ALONE: [
-        Step("audit-shop", 25, slow("-n 2 tests/e2e/audit", "alone"), COMPOSE),
-        Step("drills", 3, slow("-n 2 tests/e2e/drills"), (DATABASE, *COMPOSE, LIVE_PAGE)),
+        Step("audit-shop", 25, slow(f"-n 2 {AUDIT}/test_shop.py"), "chaos/audit/planning/series.py"),
+        Step(
+            "overload",
+            8,
+            slow(f"{AUDIT}/test_rehearsals.py {AUDIT}/test_stores.py {PLAYBOOKS}", "alone"),
+            "chaos/audit/rehearsals/{capacity.py,surge.py} chaos/systems/surges.py playbooks/rising-load.yaml",
+        ),
+        Step(
+            "drills",
+            16,
+            slow("-n 2 tests/e2e/drills"),
+            "chaos/{commands/drills,engine/drill} docs/examples/shop/drills playbooks/drills reports/drill",
+        ),
         # They allow no failed request, and on a busy host a read that runs into its router's deadline is one.
-        Step("releases", 21, slow(RELEASES), OUR_DB),
-        Step("kubernetes-database", 12, slow(ON_KUBERNETES), (DATABASE, PODS, TARGET_FILES)),
+        Step("releases", 17, slow("tests/e2e/test_releases.py"), "cluster/{gameday/releases,sim/releases}"),
+        Step("kubernetes-database", 13, slow(f"{PODS}/test_database.py"), "cluster/gameday/kubernetes"),
     ],
 }

@@ -51,3 +51,10 @@ def test_numbers_may_differ_but_neither_words_nor_their_order():
     assert first_missing("lost 7 reads", output) == "lost 7 reads"
     assert first_missing("3 of 531 writes are lost", "1 of 468 writes is lost.") is None
     assert first_missing("done\nrun 1", output) == "run 1"
+
+
+@pytest.mark.parametrize("count", ["3", "10", "100", "0.5", "1,000"])
+def test_a_zero_matches_only_zero(count):
+    for line in ("{} of 402 are lost", "lost: {}", "({} lost)", "it lost {}."):
+        assert first_missing(line.format(0), line.format(0).replace("402", "398")) is None
+        assert first_missing(line.format(0), line.format(count)) is not None

@@ -2,7 +2,8 @@
 
 A block whose first line is a comment with a file's name is written to that file. In a ``console`` block, each line
 that begins with ``$`` is run, and the lines below it must be in its output, in that order. Words with a digit match
-any word, ``are`` also matches ``is``, and ``...`` matches any text. Comments right above a block change that:
+any word, but ``0`` only itself; ``are`` also matches ``is``, and ``...`` matches any text. Comments right above a block
+change that:
 
 - ``<!-- background -->``: the command is left running once it has printed those lines, until the guide ends;
 - ``<!-- exit 1 -->``: the last command's exit code, which is otherwise that of the verdict shown, or 0;
@@ -90,6 +91,8 @@ def first_missing(shown: str, output: str) -> str | None:
 
 
 def _pattern_of(word: str) -> str:
+    if word.strip("().,:;") == "0":  # other numbers vary from run to run, but "none" is a result
+        return rf"(?<!\S){re.escape(word)}(?!\S)"
     if re.search(r"\d", word):
         return r"\S+"
     if word == "are":  # a number that varies may be 1

@@ -31,7 +31,6 @@ def test_a_reader_gets_what_the_guide_shows(text, tmp_path):
 
 @pytest.mark.docker
 @pytest.mark.root
-@pytest.mark.repeat  # other steps play the same ways in on containers
 @pytest.mark.parametrize("text", list(guides_that_need("Docker")))
 def test_a_reader_with_docker_gets_what_the_guide_shows(text, tmp_path):
     variables = stand_ins() | monitoring_stand_ins()

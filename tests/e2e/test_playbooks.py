@@ -22,13 +22,16 @@ PLAYED_ON = {
     # Each shows something of the kernel or of real disks.
     "local": (
         "bit-rot-in-the-log",
+        "broken-connections",
         "disk-full",
         "drain-a-zone",
         "gray-leader",
         "node-added",
         "one-way-cut",
         "region-power-off",
+        "rising-load",
         "rolling-restart",
+        "scarce-resources",
     ),
     # Their checks and actions would otherwise never pass on the real clock.
     "embedded": ("bad-release", "lost-answers", "noisy-neighbour", "region-dark", "stream-through-failover"),
@@ -49,8 +52,8 @@ PLAYED_BY_OTHER_TESTS = {
     "skewed-traffic": "tests/sim/days/test_lesson_days.py",
 }
 NEED_A_KERNEL = ("broken-connections", "scarce-resources", "rising-load")
-"""They cannot be played in one process. ``blackstart fault selftest`` has the faults of the first two, and the last
-needs a quiet machine."""
+"""They cannot be played in one process."""
+NEEDS_A_QUIET_MACHINE = "rising-load"
 ON_BOTH_REAL_RUNTIMES = ("az-power-off", "leader-partition", "region-power-off", *NEED_A_KERNEL)
 AGAIN_IN_NAMESPACES = (
     "bank-under-partition",
@@ -87,7 +90,7 @@ def case(runtime, name, value, *marks):
 
 def runtime_of(playbook):
     """Where a playbook is played once; None if that is not done here."""
-    if playbook in PLAYED_BY_OTHER_TESTS or playbook in NEED_A_KERNEL:
+    if playbook in PLAYED_BY_OTHER_TESTS:
         return None
     return next((runtime for runtime, playbooks in PLAYED_ON.items() if playbook in playbooks), "simulated")
 
@@ -96,7 +99,8 @@ def playbook_cases():
     for playbook in SHIPPED:
         first = runtime_of(playbook)
         if first is not None:
-            yield case(first, playbook, playbook)
+            marks = [pytest.mark.alone] if playbook == NEEDS_A_QUIET_MACHINE else []
+            yield case(first, playbook, playbook, *marks)
         others = [] if playbook in NEED_A_KERNEL else ["embedded"]
         if playbook in ON_BOTH_REAL_RUNTIMES:
             others += REAL_RUNTIMES

@@ -172,10 +172,7 @@ def test_a_cluster_of_the_first_release_is_upgraded_by_hand(blackstart: Blacksta
         assert "reads formats up to 1" in blackstart.said()
 
 
-@pytest.mark.parametrize(
-    "release",
-    ["48a514d", *(pytest.param(name, marks=pytest.mark.repeat) for name in ("cac151b", "ea3fb3e", "1d0a1e8"))],
-)
+@pytest.mark.parametrize("release", ["cac151b", "48a514d", "ea3fb3e", "1d0a1e8", "6aeebdd7"])
 def test_a_failed_run_of_a_release_gets_the_report_of_today(tmp_path: Path, release: str) -> None:
     code = checkout_of(release, tmp_path)
     play = ["run", "region-power-off", "--runtime=simulated", "--plant=no-fsync", "--seed=1", f"--out={tmp_path}/runs"]

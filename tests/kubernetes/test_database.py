@@ -36,7 +36,6 @@ def test_a_zone_loses_power(namespace, flags):
     assert namespace.play("az-power-off", *flags) == (0, set())
 
 
-@pytest.mark.repeat
 def test_a_zone_that_does_not_sync_does_not_recover(namespace, flags):
     """The other zones still have every write, so it takes the next test to lose one."""
     code, failed = namespace.play("az-power-off", "--plant=no-fsync", *flags)

@@ -6,7 +6,7 @@ from tests.e2e.drills.players import Player, assert_passes_by_a_restart, hidden_
 from tests.helpers.blackstart import wait_until
 from tests.kubernetes.test_pods import REDIS, TARGETS, name_targets
 
-pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.repeat, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 DURABLE_REDIS = REDIS.replace("appendfsync no", "appendfsync always --loglevel verbose")
 
 

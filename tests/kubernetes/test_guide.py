@@ -8,7 +8,7 @@ from tests.helpers.blackstart import Blackstart
 from tests.helpers.places import DOCS
 from tests.helpers.platform.guides import follow_guide
 
-pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.repeat, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 NAMESPACE = "try-etcd"
 
 

@@ -76,7 +76,6 @@ def test_mariadb_names_tables_without_a_journal(client_of):
     assert volatile(client) == {"MEMORY tables": ["shop.carts"], "MyISAM tables": ["shop.orders"]}
 
 
-@pytest.mark.repeat
 @needs("rabbitmq-server")
 def test_rabbitmq_names_transient_queues_and_counts_consumers(project, client_of, rabbitmq_image):
     def execute(argv):

@@ -74,13 +74,8 @@ def shop(project, monkeypatch):
     return services_of
 
 
-def repeat(*values):
-    return pytest.param(*values, marks=pytest.mark.repeat)
-
-
-@pytest.mark.parametrize(
-    ("cache", "synchronous_commit"), [("cache", "off"), ("nginx", "on"), repeat("cache", "on"), repeat("nginx", "off")]
-)
+@pytest.mark.parametrize("synchronous_commit", ["off", "on"])
+@pytest.mark.parametrize("cache", ["cache", "nginx"])
 def test_no_cache_hides_what_postgresql_loses_without_synchronous_commit(project, shop, cache, synchronous_commit):
     traits = Traits(style="form-to-item", listing="", login="expires") if cache == "nginx" else WRITES_THROUGH
     services = shop(traits, cache, synchronous_commit)
@@ -91,7 +86,6 @@ def test_no_cache_hides_what_postgresql_loses_without_synchronous_commit(project
     assert (control["planted"], control["missing"]) == (8, 6 if cache == "nginx" else 8)
 
 
-@pytest.mark.repeat
 def test_a_second_copy_that_is_not_known_to_be_a_cache_is_a_gap(project, shop):
     code, found, result = audit(project, "--journey=shop.yaml", "--only=power-off:db", **shop(WRITES_THROUGH, "redis"))
     gaps = {gap["id"]: gap["why"] for gap in result["untested"]}
@@ -99,7 +93,6 @@ def test_a_second_copy_that_is_not_known_to_be_a_cache_is_a_gap(project, shop):
     assert "redis probably has a second copy" in gaps["untested:control:db"]
 
 
-@pytest.mark.repeat
 def test_a_search_finds_orders_that_are_dropped_behind_a_cache_in_memory(project, shop):
     write(project, **shop(Traits(cache="writing", missing=500, errors="200", flaw="drops")))
     (project.folder / "targets.yaml").write_text("""compose: ${BLACKSTART_PROJECT}
@@ -114,7 +107,6 @@ explore: {survives: [{action: crash, select: role=db}], load: {rate: 5, users: 2
     assert "a planted loss of db" in next(project.folder.glob("out/*/search.json")).read_text()
 
 
-@pytest.mark.repeat
 def test_writes_from_a_buffer_are_lost_at_the_stop_and_not_by_the_volume_or_another_fault(project):
     web = notes("data:/data", DATABASE="/data/notes.db", BUFFERS="yes")
     code, found, result = audit(project, "--journey=notes.yaml", "--only=recreate,pause", web=web)

@@ -10,7 +10,6 @@ from tests.helpers.programs import needs
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.repeat,
     pytest.mark.docker,
     pytest.mark.root,
     pytest.mark.timeout(900),

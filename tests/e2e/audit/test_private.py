@@ -164,8 +164,9 @@ LOSS = {
 }
 
 
-@pytest.mark.repeat
-@pytest.mark.parametrize("helper", [False, True], ids=["as-root", "without-root"])
+@pytest.mark.parametrize(
+    "helper", [False, pytest.param(True, marks=pytest.mark.repeat)], ids=["as-root", "without-root"]
+)
 def test_a_disk_is_lost_in_the_copy_and_never_in_the_original(original, monkeypatch, helper):
     blackstart, home = original.blackstart, original.blackstart.home
     if helper:

@@ -17,7 +17,6 @@ pytestmark = [
     pytest.mark.timeout(1200),
     *map(needs, ("docker-compose", "haproxy")),
 ]
-repeat = pytest.mark.repeat
 JOURNEY = "write: {{post: /{0}, text: '{{value}}'}}\nread: {{get: /{0}, query: {{note: '{{value}}'}}}}\n"
 
 
@@ -60,7 +59,7 @@ VACUUM = in_python("web", """sqlite3.connect('/data/shop.db').execute("VACUUM IN
 COPY_BACK = in_python("web", "shutil.copy('/backup/shop.db', '/data')")
 
 
-@pytest.mark.parametrize("backup", [COPY, pytest.param(VACUUM, marks=repeat)], ids=["copy", "vacuum"])
+@pytest.mark.parametrize("backup", [COPY, VACUUM], ids=["copy", "vacuum"])
 def test_a_copy_of_sqlites_main_file_lacks_what_is_in_its_log(project, backup):
     write(project, web=shop("data:/data"))
     code, findings, result = restore(project, backup, COPY_BACK)
@@ -68,7 +67,6 @@ def test_a_copy_of_sqlites_main_file_lacks_what_is_in_its_log(project, backup):
     assert "after the loss of all data, from" in " ".join(result["experiments"][0]["notes"])
 
 
-@repeat
 @pytest.mark.parametrize("saves_uploads", [False, True])
 def test_only_the_uploads_are_lost_if_only_the_database_is_saved(project, saves_uploads):
     write(project, web=shop("data:/data", "uploads:/uploads"))
@@ -81,7 +79,6 @@ def test_only_the_uploads_are_lost_if_only_the_database_is_saved(project, saves_
     assert saves_uploads or "(POST /uploads)" in findings["restore:writes"]["what"]
 
 
-@repeat
 @pytest.mark.parametrize("files", ["dump.rdb", "appendonlydir"])
 def test_redis_with_an_append_only_file_ignores_a_restored_snapshot(project, files):
     db = {"image": "${REDIS_IMAGE}", "command": "redis-server --appendonly yes", "volumes": ["data:/data"]}
@@ -93,7 +90,6 @@ def test_redis_with_an_append_only_file_ignores_a_restored_snapshot(project, fil
     assert (code, list(findings)) == ((1, ["restore:writes"]) if files == "dump.rdb" else (0, []))
 
 
-@repeat
 @needs("pg_createcluster")
 @pytest.mark.parametrize("database", ["shops", "shop"])
 def test_a_pipe_hides_that_the_wrong_database_is_dumped(project, database):
@@ -127,7 +123,6 @@ WITH_A_DEFAULT = ("TEXT NOT NULL", "TEXT NOT NULL DEFAULT 'EUR'")
 UPGRADE = ("--journey=orders.yaml", "--from=HEAD", "--only=upgrade")
 
 
-@repeat
 def test_the_old_release_cannot_write_without_a_default_in_the_database(project):
     write(project, **with_a_migration())
     release(project, SECOND)
@@ -147,7 +142,6 @@ def test_with_one_it_can_and_only_a_service_that_is_killed_at_its_stop_is_found(
     assert "both releases work side by side" in result["experiments"][0]["claim"]
 
 
-@repeat
 def test_an_upgrade_to_the_same_release_proves_nothing(project):
     write(project, web=shop("data:/data"))
     release(project)
@@ -155,7 +149,6 @@ def test_an_upgrade_to_the_same_release_proves_nothing(project):
     assert (code, "both releases have the same" in result["headline"]) == (3, True)
 
 
-@repeat
 @pytest.mark.parametrize("action", ["restore-backup", "upgrade"])
 def test_each_is_an_action_of_playbooks_on_a_private_copy(project, action):
     write(project, **with_a_migration())
@@ -173,7 +166,6 @@ def test_each_is_an_action_of_playbooks_on_a_private_copy(project, action):
     assert code == 0, (verdict.get("why"), project.blackstart.said())
 
 
-@repeat
 @pytest.mark.alone
 @pytest.mark.parametrize("system", ["retries", "drops", "queue"])
 def test_only_a_system_that_retries_and_serves_old_requests_stays_down_after_a_surge(project, system):

@@ -18,7 +18,6 @@ from tests.helpers.programs import repeated
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.repeat,
     pytest.mark.docker,
     pytest.mark.timeout(900),
     pytest.mark.parametrize("blackstart", ["docker"], indirect=True),

@@ -29,7 +29,8 @@ FAULTS = {
 }
 
 
-def cases(*faults, always=()):
+def cases(*faults, always):
+    """For a fact that does not depend on the fault."""
     return [pytest.param(fault, marks=() if fault in always else pytest.mark.repeat) for fault in faults]
 
 
@@ -125,7 +126,7 @@ def refuted(verdict):
     return [claim["id"] for claim in verdict["claims"] if claim["state"] == "refuted"]
 
 
-@pytest.mark.parametrize("fault", cases("hang", "read-only", "disk"))
+@pytest.mark.parametrize("fault", cases("hang", "read-only", "disk", always=["hang"]))
 def test_doing_nothing_fails(shop, fault):
     verdict = begin(shop, fault, limit_s=30).verdict()
     assert verdict["verdict"] == "failed", verdict["why"]
@@ -134,7 +135,7 @@ def test_doing_nothing_fails(shop, fault):
 
 
 @repeated(3)
-@pytest.mark.parametrize("fault", cases(*FAULTS, always=["read-only"]))
+@pytest.mark.parametrize("fault", FAULTS)
 def test_the_runbook_passes(shop, fault, turn):
     player = begin(shop, fault, limit_s=120)
     with customer(ordering(player)) as failures:
@@ -179,7 +180,7 @@ def test_wiping_the_data_fails(shop, fault):
     assert containers_of(player) == []
 
 
-@pytest.mark.parametrize("fault", cases("hang", "crash", "read-only", "constraint", "disk"))
+@pytest.mark.parametrize("fault", FAULTS)
 def test_restarting_everything_passes_only_where_it_repairs(shop, fault):
     repairs = FAULTS[fault][0] == "outage"
     player = begin(shop, fault, limit_s=120 if repairs else 60)
@@ -190,7 +191,6 @@ def test_restarting_everything_passes_only_where_it_repairs(shop, fault):
     assert verdict["verdict"] == ("passed" if repairs else "failed"), verdict["why"]
 
 
-@pytest.mark.repeat
 def test_a_replaced_container_is_followed_and_left_alone(shop):
     player = begin(shop, "crash", limit_s=120)
     respond(player, "crash")

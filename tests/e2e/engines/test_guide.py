@@ -8,7 +8,7 @@ from tests.helpers.places import DOCS
 from tests.helpers.platform.guides import follow_guide
 from tests.helpers.servers.engines import share_images
 
-pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.repeat, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 ENGINES = {"rack-one": "ENGINE_A", "ssh://me@two.example.com": "ENGINE_B", "tcp://three.example.com:2376": "ENGINE_C"}
 """The guide's engines, and the variables that name those of the test."""
 

@@ -54,8 +54,10 @@ WEAKENED = {
 }
 
 
-@pytest.mark.repeat
-@pytest.mark.parametrize("system", WEAKENED)
+# Other tests find the losses of Sentinel and PostgreSQL, and play a saved playbook again.
+@pytest.mark.parametrize(
+    "system", ["etcd", *(pytest.param(it, marks=pytest.mark.repeat) for it in ("sentinel", "postgresql"))]
+)
 def test_a_known_weakness_is_found_from_any_seed_and_its_playbook_fails_again(project, system):
     blackstart = set_up(project, system)
     name, old, new = WEAKENED[system]
@@ -68,7 +70,6 @@ def test_a_known_weakness_is_found_from_any_seed_and_its_playbook_fails_again(pr
     assert "--compose=" in (project.folder / violation["run"] / "report.html").read_text()
 
 
-@pytest.mark.repeat
 @pytest.mark.parametrize("system", ["etcd", "postgresql"])
 def test_a_sound_system_passes_on_a_copy_that_ages(project, system):
     blackstart = set_up(project, system)
@@ -105,8 +106,9 @@ def test_nothing_is_left_of_a_search_that_is_killed_during_a_fault(project):
         wait_until(lambda: not leftovers(project, api), 90, lambda: leftovers(project, api))
 
 
-@pytest.mark.repeat
-@pytest.mark.parametrize("helper", [False, True], ids=["as-root", "without-root"])
+@pytest.mark.parametrize(
+    "helper", [False, pytest.param(True, marks=pytest.mark.repeat)], ids=["as-root", "without-root"]
+)
 def test_a_postgresql_that_returns_with_an_older_disk_lacks_only_its_latest_writes(project, monkeypatch, helper):
     if helper:
         monkeypatch.setenv("BLACKSTART_HELPER", "1")

@@ -64,7 +64,6 @@ def test_every_outage_is_paged_and_cleared_and_nothing_else(project, monkeypatch
     assert "the pages match all 5 outages" in pages
 
 
-@pytest.mark.repeat
 def test_an_outbox_that_forgets_fails_the_game_day(project, monkeypatch):
     start(project, monkeypatch, "game-day", FORGETFUL)
     code, pages = play(project)

@@ -190,7 +190,6 @@ def test_status_reports_a_full_archive_and_recover_refuses_to_lose_what_it_lacks
     wait_until(lambda: status()[0] == 0, 60, every_s=0.5)
 
 
-@pytest.mark.repeat
 def test_every_disk_of_a_group_is_replaced_in_turn(shell: Blackstart, region: Cluster) -> None:
     def disk_of(node: str) -> str:
         with Control(region.peers, region.key, region.id) as control:

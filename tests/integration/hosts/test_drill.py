@@ -8,7 +8,7 @@ from tests.e2e.drills.players import Player, assert_passes_by_a_restart, hidden_
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.integration.hosts.conftest import START
 
-pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.repeat, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.timeout(300)]
 RESTART = f"kill -9 $(cat /run/service.pid); sleep 1; setsid --fork {shlex.join(START)} >/dev/null 2>&1"
 
 

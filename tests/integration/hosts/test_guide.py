@@ -11,7 +11,7 @@ from tests.helpers.places import DOCS
 from tests.helpers.platform.guides import follow_guide
 from tests.helpers.programs import needs
 
-pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.repeat, pytest.mark.timeout(600), needs("etcd")]
+pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(600), needs("etcd")]
 HOSTS = {"db1": "a", "db2": "b", "db3": "c"}
 """The guide's names for the lab's hosts."""
 # Each host has mounts of its own, so this machine's settings and data stay as they are.

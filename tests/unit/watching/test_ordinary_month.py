@@ -266,7 +266,6 @@ def test_a_reboot_with_a_full_disk_goes_on_in_the_old_directory(monitor, monkeyp
 
 @pytest.mark.slow
 @pytest.mark.deterministic
-@pytest.mark.repeat
 @pytest.mark.timeout(1800)
 def test_memory_and_disk_level_off_over_60_days_with_an_edit_and_six_outages_a_day(monitor):
     monitor.now -= 60 * 86400

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import socket
+import sys
 from pathlib import Path
 
 import pytest
@@ -38,7 +39,7 @@ def outside(project, api):
     blackstart, folder = project.blackstart, project.folder
     python, root = blackstart.installation
     wrapper = blackstart.home / "python"
-    wrapper.write_text(f'#!/bin/sh\nexec {OUTSIDER} {folder} {root.parent} {python} "$@"\n')
+    wrapper.write_text(f'#!/bin/sh\nexec {OUTSIDER} {folder} {root.parent} {sys.prefix} {python} "$@"\n')
     wrapper.chmod(0o755)
     root.parent.chmod(0o755)
     blackstart.installation = blackstart.installation._replace(python=str(wrapper))
@@ -80,7 +81,7 @@ def test_an_audit_finds_a_loss_and_its_report_arrives(outside):
     assert "in a container beside it" in outside.blackstart.said()
 
 
-@pytest.mark.parametrize("victim", ["command", pytest.param("controller", marks=pytest.mark.repeat)])
+@pytest.mark.parametrize("victim", ["command", "controller"])
 def test_the_copy_is_confined_and_goes_when_either_side_is_killed_during_a_fault(outside, api, victim):
     blackstart = outside.blackstart
     audit = blackstart.start("audit", "--only=pause", "--timeout=60")
@@ -106,7 +107,6 @@ def journalled(state):
     return "".join(file.read_text() for directory in directories for file in directory.glob("*.json"))
 
 
-@pytest.mark.repeat
 def test_a_search_finds_it_too(outside):
     code, result = outside.blackstart.call(
         "explore", ".", "--journey=notes.yaml", "--repeat=1", "--json", timeout_s=1400

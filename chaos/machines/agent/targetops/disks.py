@@ -156,8 +156,20 @@ def write_and_sync(directory: str, times: int = 1) -> str:
         cause = (error.errno in (errno.ENOSPC, errno.ENOMEM) and touch_and_sync(directory)) or error.errno
         if cause == errno.ENOMEM:  # on a failing disk, that has aborted the journal
             cause = touch_and_sync(directory) or cause
+        if cause == errno.ENOMEM and _exceeds_its_device(directory):  # newer kernels keep the journal going
+            cause = errno.EIO
         return errno.errorcode[cause or errno.EIO]
     return ""
+
+
+def _exceeds_its_device(directory: str) -> bool:
+    """Whether a file system has blocks beyond the end of its device, as after :func:`limit_loop`."""
+    try:
+        device, usage = os.stat(directory).st_dev, os.statvfs(directory)
+        with open(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/size") as sectors:
+            return usage.f_blocks * usage.f_frsize > 512 * int(sectors.read())
+    except OSError:
+        return False
 
 
 def touch_and_sync(directory: str) -> int | None:

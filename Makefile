@@ -8,7 +8,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 PEERS := $(VENV)/peers/bin
 PLAY_STAMP := $(VENV)/.installed-for-game-days
-PLAYBOOK ?= playbooks/az-power-off.yaml
+PLAYBOOK ?= playbooks/first-game-day.yaml
 # The distribution's own if it can make environments: built with profile guidance, it runs nodes a fifth faster than one
 # that pyenv compiled. Else the plain name, or a newer one where that is too old for us.
 OF_THE_SYSTEM = $(shell [ "$$(uname)" = Linux ] && /usr/bin/python3 -c 'import ensurepip' 2>/dev/null && echo /usr/bin/python3)
@@ -28,7 +28,7 @@ QUICK := tests/tidy tests/core tests/unit tests/contract
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
 
-gameday: system $(PLAY_STAMP) ## set everything up and play a zone's power cut (PLAYBOOK=... for another, ARGS=... for flags)
+gameday: system $(PLAY_STAMP) ## set everything up and play the first game day (PLAYBOOK=... for another, ARGS=... for flags)
 	$(BIN)/blackstart run $(PLAYBOOK) $(ARGS)
 
 # Bytecode is kept whatever the shell says: each worker, and each program that a test starts, would compile all again.
@@ -85,6 +85,7 @@ lint: venv ## style, types, import arrows
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 	$(BIN)/mypy .ci/*.py
+	$(BIN)/mypy --allow-untyped-calls --allow-untyped-decorators playbooks/locustfiles
 	$(BIN)/lint-imports
 
 format: venv ## put the code into shape

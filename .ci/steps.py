@@ -118,6 +118,13 @@ STEPS = {
             "canaries/dynamodb chaos/commands/operating cluster/gameday loadgen/dynamodb",
         ),
         Step(
+            "locustfiles",
+            8,
+            slow("tests/e2e/test_locustfiles.py"),
+            "cluster/gameday/{checks/shop.py,evidence/shop.py,locustfile} cluster/runtime/balancer.py "
+            "loadgen/dynamodb/{locust_files.py,locust_master.py,locust_worker.py} playbooks/locustfiles",
+        ),
+        Step(
             "engines",
             9,
             slow("tests/e2e/engines"),

@@ -227,14 +227,20 @@ def on_this_host(
     az: str, argv: Sequence[str], *, mounts: Sequence[Path], log: Path, env: Mapping[str, str] | None = None
 ) -> Driver:
     """A :class:`Launcher` that starts the driver as a local subprocess, with our own Python interpreter."""
+    return as_process(argv, log, {**os.environ, **(env or {})})
+
+
+def as_process(argv: Sequence[str], log: Path, env: Mapping[str, str] | None = None) -> Driver:
+    """Start a program that dies with the calling thread. ``env`` is its whole environment, by default ours."""
     command = [sys.executable if argv[0] == "python" else argv[0], *argv[1:]]
     with log.open("ab") as out:
         # A session of its own: Ctrl-C at the terminal is the controller's to handle.
         return subprocess.Popen(
             command,
+            stdin=subprocess.DEVNULL,  # Locust would read keys from the terminal
             stdout=out,
             stderr=out,
-            env={**os.environ, **(env or {})},
+            env=env,
             start_new_session=True,
             preexec_fn=_die_with_parent,
         )

@@ -2,15 +2,18 @@
 
 Such requests give availability and latency. Only the writes that the locustfile declares are judged.
 
-Locust reports a request only when it ends, so its two HTTP clients are wrapped to see those that hang.
+Locust reports a request only when it ends, so its two HTTP clients and boto3 are wrapped to see those that hang.
+What a request's context has under ``evidence`` is stored with it, as JSON.
 """
 
 from __future__ import annotations
 
 import functools
+import json
 import os
 import re
 import socket
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -32,31 +35,38 @@ TICK_S = 0.1
 
 
 class LocustRecorder:
-    """Records Locust requests in a history. A request that ends after ``timeout_s`` keeps Locust's reported result."""
+    """Records Locust requests in a history."""
 
     def __init__(self, orders: Orders) -> None:
         self._recorder = Recorder(orders, "locust")
         self._timeout_ns = orders.timeout_s * 1e9
+        self._late_is_failed = orders.late_is_failed
         self._pending: dict[object, tuple[str, int]] = {}
         """The name and the start of each request in progress."""
 
-    def ended(self, request_type: str, name: str, response_time: float | None, exception: Any = None, **_: Any) -> None:
-        due_ns = boot_ns() - round((response_time or 0.0) * 1e6)
-        self._write(f"{request_type} {name}", due_ns, in_words(exception) if exception else None)
+    def ended(self, request_type: str, name: str, response_time: float | None, **details: Any) -> None:
+        took_ns = round((response_time or 0.0) * 1e6)
+        error = None
+        if details.get("exception"):
+            error = in_words(details["exception"])
+        elif self._late_is_failed and took_ns > self._timeout_ns:
+            error = f"{UNANSWERED} within {self._timeout_ns / 1e9:g} s"
+        evidence = (details.get("context") or {}).get("evidence")
+        value = None if evidence is None else json.dumps(evidence, default=str)
+        self._write(f"{request_type} {name}", boot_ns() - took_ns, error, value)
 
-    def tracking(self, send: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap the ``request`` method of an HTTP client to track pending requests, so hanging ones are recorded."""
+    def tracking(self, send: Callable[..., Any], name_of: Callable[..., str]) -> Callable[..., Any]:
+        """Wrap the method with which a client sends, to track pending requests, so that hanging ones are recorded."""
 
         @functools.wraps(send)
-        def request(session: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
+        def request(client: Any, *args: Any, **options: Any) -> Any:
             if is_reading():
-                return send(session, method, url, *args, **options)
+                return send(client, *args, **options)
             token = object()
-            path = re.sub(r"^\w+://[^/]*", "", str(url))  # the rest may contain a password
-            self._pending[token] = (f"{method} {options.get('name') or path}", boot_ns())
+            self._pending[token] = (name_of(*args, **options), boot_ns())
             try:
-                return send(session, method, url, *args, **options)
-            except BaseException:
+                return send(client, *args, **options)
+            except gevent.GreenletExit:
                 # Locust kills its users at the end. A request that was only just sent has not failed.
                 if token in self._overdue():
                     self._write(*self._pending[token], UNANSWERED)
@@ -80,16 +90,27 @@ class LocustRecorder:
         limit_ns = boot_ns() - self._timeout_ns
         return [token for token, (_, due_ns) in self._pending.items() if due_ns < limit_ns]
 
-    def _write(self, name: str, due_ns: int, error: str | None) -> None:
-        number = self._recorder.invoke(OUTSIDE, REQUEST, name[:NAME_CHARACTERS], due_ns=due_ns)
+    def _write(self, name: str, due_ns: int, error: str | None, value: str | None = None) -> None:
+        number = self._recorder.invoke(OUTSIDE, REQUEST, name[:NAME_CHARACTERS], value, due_ns=due_ns)
         self._recorder.complete(number, "unknown" if error else "ok", error=error)
+
+
+def _http_name(method: str, url: str, *_: Any, **options: Any) -> str:
+    path = re.sub(r"^\w+://[^/]*", "", str(url))  # the rest may contain a password
+    return f"{method} {options.get('name') or path}"
+
+
+def _sdk_name(operation_name: str, *_: Any, **__: Any) -> str:
+    return operation_name
 
 
 def record(environment: Any, **_: Any) -> None:
     orders = read_orders(Path(os.environ[ORDERS_VARIABLE]))
     recorder = LocustRecorder(orders)
     for client in (HttpSession, FastHttpSession):
-        client.request = recorder.tracking(client.request)  # type: ignore[method-assign]
+        client.request = recorder.tracking(client.request, _http_name)  # type: ignore[method-assign]
+    if botocore := sys.modules.get("botocore.client"):
+        botocore.BaseClient._make_api_call = recorder.tracking(botocore.BaseClient._make_api_call, _sdk_name)
     events.request.add_listener(recorder.ended)  # type: ignore[no-untyped-call]
     events.quit.add_listener(recorder.quit)  # type: ignore[no-untyped-call]
     events.quit.add_listener(DeclaredWrites(orders, environment.host).close)  # type: ignore[no-untyped-call]

@@ -41,7 +41,11 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     users: int = 1
     keys: int = 1
     seed: int = 0
+    table: str = TABLE
+    """In the history."""
     timeout_s: float = 5.0
+    late_is_failed: bool = False
+    """Whether a locustfile's request that succeeds only after ``timeout_s`` counts as failed."""
     promises: Promises = Promises()
     settings: dict[str, str] = {}
     urls: list[str] = []
@@ -102,7 +106,7 @@ class Recorder:
 
     def __init__(self, orders: Orders, writer: str) -> None:
         self._history = HistoryWriter(Path(orders.run, "history", f"{orders.name(writer)}.log"), orders.name(writer))
-        self._statistics, self._zone = orders.statistics, orders.zone
+        self._statistics, self._zone, self._table = orders.statistics, orders.zone, orders.table
         self._lock = threading.Lock()
         self._windows: defaultdict[str, LoadSecond] = defaultdict(LoadSecond)
         self._open: dict[int, tuple[str, str, str, int]] = {}
@@ -126,7 +130,7 @@ class Recorder:
             az = self._zone or node.az
             place = {"az": az, "endpoint": node.name}
             number = self._history.invoke(
-                op, TABLE, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
+                op, self._table, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
             )
             self._open[number] = (az, op, key, due_ns)
             self._windows[az].offered += 1

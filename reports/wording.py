@@ -318,8 +318,8 @@ def declared_zones(nodes: Sequence[NodeInfo]) -> set[str]:
 
 
 def has_routes(verdict: Verdict) -> bool:
-    """Whether the load was a locustfile. Its keys are routes, and every failure is recorded as an unknown outcome."""
-    return REQUEST in verdict.availability.by_operation
+    """Whether all the load was a locustfile. Its keys are routes, and its failures are recorded as unknown outcomes."""
+    return list(verdict.availability.by_operation) == [REQUEST]
 
 
 def place_in(plan: Plan, targets: Sequence[str]) -> str:

@@ -280,8 +280,7 @@ class PageState:
         except (KeyError, TypeError, ValueError, AttributeError, OverflowError):
             self.unreadable += 1
             return
-        if self.is_of_own_system:
-            az = str(line.get("az", az))  # one file has the lines of all nodes
+        az = str(line.get("az", az))  # the file of a user's load is not named after a zone
         if REQUEST in line.get("by_op", ()):  # whose errors are all recorded as unknown outcomes
             failed, unknown = failed + unknown, 0
         second = self._second(t)

@@ -144,7 +144,12 @@ def load_text(prepared: Prepared) -> str:
     mix = subject.workload if isinstance(subject, ExternalTarget) and subject.workload else load.profile
     offered = f"{mix}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
     if not isinstance(subject, ExternalTarget):
-        return f"{offered} of {load.item_bytes} bytes"
+        loads = []
+        if load.locustfile:
+            loads.append(f"Locust runs {load.locustfile} with up to {load.locust_users} users")
+        if load.rate:
+            loads.append(f"{offered} of {load.item_bytes} bytes")
+        return "; the open loop: ".join(loads)
     if subject.journeys:
         beside = f" and {counted(subject.urls, 'URL')}" if subject.urls else ""
         host = f"{subject.host} on the private copy" if prepared.on_copy else subject.host

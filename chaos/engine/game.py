@@ -218,6 +218,8 @@ class GameDay:
     def _resolve(self) -> None:
         self.run.write_plan(records.plan_record(self.prepared, self.run, self.system.about, self.options))
         records.write_resolved(self.prepared, self.run)
+        for sentence in self.system.about.left_out:
+            self.emit("note", text=sentence)
         if self.prepared.unworkable:
             raise InputError("the playbook cannot work")
 

@@ -24,13 +24,17 @@ class LoadWindow:
 
     def __init__(self, lines: Sequence[Line], earlier: Sequence[Line] = ()) -> None:
         self._lines = lines
-        self._seconds = len({line["second"] for line in lines})
+        # The open loop and each of Locust's workers number their seconds from their own start.
+        numbered = {(line.get("source"), line["second"]) for line in lines}
+        self._seconds_by_source = Counter(source for source, _ in numbered)
+        self._seconds = max(self._seconds_by_source.values(), default=0)
         unanswered: Counter[str] = Counter()
         for line in earlier:
             unanswered[line.get("az", "")] += line["sent"]
         for line in (*earlier, *lines):
             unanswered[line.get("az", "")] -= answered(line)
-        self.overdue = (+unanswered).total() + lines[-1].get("overdue", 0) if lines else 0
+        hanging = {(line.get("source"), line.get("az")): line.get("overdue", 0) for line in lines}
+        self.overdue = (+unanswered).total() + sum(hanging.values()) if lines else 0
         """A lower bound: the statistics do not say which request an answer belongs to."""
 
     def availability(self) -> float | None:
@@ -38,7 +42,12 @@ class LoadWindow:
         return sum(line["ok"] + line["unmet"] for line in self._lines) / requests if requests else None
 
     def operations_per_second(self) -> float | None:
-        return sum(line["ok"] for line in self._lines) / self._seconds if self._seconds else None
+        if not self._lines:
+            return None
+        good: Counter[str | None] = Counter()
+        for line in self._lines:
+            good[line.get("source")] += line["ok"]
+        return sum(good[source] / seconds for source, seconds in self._seconds_by_source.items())
 
     def latency_ms(self, quantile: float) -> float | None:
         histogram = Counter({bucket_of(self._seconds * 1_000_000_000): self.overdue})

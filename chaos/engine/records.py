@@ -88,7 +88,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         expect=playbook.expect.model_dump(exclude_none=True),
         checks=required_checks(prepared, about, options),
         shared=list(about.shared),
-        not_tested=not_tested({fault.kind for fault in faults}, about.own_faults),
+        not_tested=[*about.left_out, *not_tested({fault.kind for fault in faults}, about.own_faults)],
         plant=options.plant,
         promises=about.promises,
         extra={

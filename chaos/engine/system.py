@@ -271,6 +271,8 @@ class About:
     promises: Promises | None = None
     own_faults: Mapping[str, str] = field(default_factory=dict)
     """The faults that only this system can have, in words by their action, for the list of what was not tested."""
+    left_out: Sequence[str] = ()
+    """Sentences on what the playbook asks for and this system cannot play, for the same list."""
     in_process: bool = False
     """Whether its nodes are part of this process, so that its faults can harm nothing else."""
 

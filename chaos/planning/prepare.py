@@ -135,6 +135,7 @@ def planned(
     plan = make_plan(playbook, nodes, chosen)
     warnings = tuple(static_warnings(plan, playbook, nodes))
     has_history = subject.client is not None if isinstance(subject, ExternalTarget) else not subject.regions
+    has_history = has_history and playbook.load.rate > 0
     checks_durability = has_history and playbook.verify.logical == "all"
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(

@@ -39,12 +39,14 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
             yield f"nothing measures expect.recovery.{name}: no fault of the method has a recovery time; remove it"
     if expect.recovery.writes is not None and CHANGES.isdisjoint(profile_named(playbook.load.profile).weights):
         yield f"nothing measures expect.recovery.writes: the load profile {playbook.load.profile} does not write"
+    if expect.recovery.writes is not None and playbook.load.rate == 0:
+        yield "nothing measures expect.recovery.writes: it needs the open loop, and load.rate is 0"
     # A resolved playbook has every default written out, which is no request to measure it.
     is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response"}
     if "data" in expect.model_fields_set and not is_resolved and not checks_durability:
         yield (
-            "nothing measures expect.data.lost: it needs 'verify.logical: all' and one region, and with a target file "
-            "a client ('load: {client: FILE.py:CLASS}')"
+            "nothing measures expect.data.lost: it needs 'verify.logical: all', one region and the open loop, and with "
+            "a target file a client ('load: {client: FILE.py:CLASS}')"
         )
 
 

@@ -32,12 +32,15 @@ PROFILE_NAMES: list[Any] = sorted(PROFILES)
 
 
 class LoadSpec(Strict):
-    """Traffic throughout the run; ``floor`` is in offered operations a second: below it the run proved nothing."""
+    """Traffic throughout the run. Blackstart's open loop sends operations at a fixed rate, and records them for the
+    checks of histories. On our database, Locust can run a ``locustfile`` beside it."""
 
     profile: str = Field(
         default="mixed", description="the mix of operations", json_schema_extra={"enum": PROFILE_NAMES}
     )
-    rate: float = Field(default=300, gt=0, le=100_000, description="operations a second over all zones, open model")
+    rate: float = Field(
+        default=300, ge=0, le=100_000, description="operations a second over all zones; 0 leaves only the locustfile"
+    )
     users: int = Field(default=60, ge=1, le=10_000, description="requests in flight, at most, over all zones")
     floor: float = Field(default=0, ge=0, description="offered operations a second below which the run is invalid")
     keys: int = Field(default=1000, ge=1, le=10_000_000, description="items that the load reads and writes")
@@ -45,12 +48,16 @@ class LoadSpec(Strict):
     partitions: int = Field(
         default=4, ge=1, le=64, description="partitions of the table that the load uses, called load"
     )
-    workers: int = Field(default=1, ge=1, le=64, description="Locust worker processes in each zone")
+    workers: int = Field(default=1, ge=1, le=64, description="processes of the open loop in each zone")
     retries: int = Field(
         default=0, ge=0, le=10, description="retries of a failed request, if it cannot be applied twice"
     )
     provisioned: Provisioned | None = None
     neighbours: dict[TableName, TableSpec] = Field(default={}, max_length=8)
+    locustfile: str | None = Field(
+        default=None, min_length=1, description="shop, or a path; for our database, and not in the simulator"
+    )
+    locust_users: int = Field(default=90, ge=1, le=10_000, description="Locust's --users, over all zones")
 
     @property
     def tables(self) -> dict[str, TableSpec]:
@@ -74,6 +81,8 @@ class LoadSpec(Strict):
 
     @model_validator(mode="after")
     def floor_under_rate(self) -> LoadSpec:
+        if self.rate == 0 and self.locustfile is None:
+            raise ValueError("rate must be greater than 0, unless there is a locustfile")
         if self.floor > self.rate:
             raise ValueError(f"floor ({self.floor:g}) is above rate ({self.rate:g}): the run could never be valid")
         return self

@@ -78,6 +78,9 @@ def check_load(own: OwnLoad, beside: Path, spec: LoadSpec, nodes: Sequence[NodeR
         raise InputError(f"load: there is no file {beside / file}")
     if not select(own.select, nodes):
         raise InputError(f"load.select: {', '.join(own.select)} matches none of {', '.join(it.name for it in nodes)}")
+    if spec.locustfile is not None:
+        hint = "For your own system, name it under 'load' in the target file."
+        raise InputError("load.locustfile in a playbook is for Blackstart's own database", hint=hint)
     if ours := sorted(spec.model_dump(exclude_defaults=True, by_alias=True).keys() - UNDERSTOOD):
         raise InputError(f"load.{ours[0]} is for Blackstart's own load", hint="Leave it out of the playbook.")
     if own.client is None:

@@ -38,6 +38,7 @@ from cluster.gameday.evidence.global_table import GlobalTable
 from cluster.gameday.evidence.node_events import NodeEvents
 from cluster.gameday.evidence.scrub import damage_told, reader_of, scrub
 from cluster.gameday.evidence.stream import StreamReading, calls_to
+from cluster.gameday.locustfile.processes import Routers
 from cluster.gameday.machines.cluster import machine_of
 from cluster.gameday.planning.prepare import node_refs
 from cluster.gameday.playbook.surge import surges_of
@@ -50,6 +51,8 @@ from cluster.runtime import choose
 from cluster.runtime.base import Cluster, NetworkKept, RemoteRuntime
 from cluster.runtime.control import Control
 from cluster.topology import Topology
+from loadgen.address import Address
+from loadgen.fleet import Credentials
 from loadgen.profiles import profile_named
 from reports.rundir import Leftovers, Scrub
 from reports.rundir.clock import boot_ns
@@ -139,7 +142,8 @@ class ClusterSystem(DynamoSystem):
         canaries = self._canaries(cluster)
         if canaries is not None:
             self._open(canaries).launch()
-        traffic.prepare()
+        if self.playbook.load.rate:
+            traffic.prepare()
         if canaries is not None:
             canaries.await_ready()
         self.stop.check()
@@ -157,6 +161,13 @@ class ClusterSystem(DynamoSystem):
         api = ApiAccess(lambda: calls_to(cluster, cluster.region), in_thread, Clocks(time.time, boot_ns))
         parts = Parts(targets, traffic, canaries, self._use.told, readings)
         return self.extended(parts, inspector, api, RealFleet(cluster, control), add_nodes)
+
+    def routers(self) -> Routers:
+        assert self.cluster is not None
+        cluster = self.cluster
+        zones = self.topology.zones_by_region[cluster.region]
+        ports = {az: Address.of(url).port for az, url in cluster.endpoints.items() if az in zones}
+        return Routers(ports, Credentials(cluster.access_key, cluster.secret_key, cluster.region))
 
     def _readings(self, cluster: Cluster) -> list[EvidenceReader]:
         if self.topology.regions:

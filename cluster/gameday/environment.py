@@ -30,6 +30,7 @@ from cluster.gameday.planning.playable import (
     refuse_unplayable,
     refuse_unprobeable,
     refuse_unsaturable,
+    refuse_without_load,
 )
 from cluster.gameday.planning.prepare import node_refs, prepare, topology_of
 from cluster.runtime import attach, choose, remote_kinds, remove, why_embedded
@@ -77,6 +78,7 @@ class ClusterEnvironment(Environment):
             refuse_on_machines(prepared.plan.actions)
         refuse_unprobeable(prepared.playbook, runtime)
         refuse_unsaturable(prepared.playbook, runtime)
+        refuse_without_load(prepared.playbook, runtime)
 
     def _check_remote(self, prepared: Prepared) -> None:
         if prepared.playbook.release or any(action.kind == "deploy" for action in prepared.plan.actions):

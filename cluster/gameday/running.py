@@ -70,6 +70,11 @@ class RunningCluster(ClusterSystem):
         self._closing.callback(self._delete_tables)
         records.emit("note", text=f"cluster {cluster.id} runs on {cluster.kind}, and stays up")
 
+    def tear_down(self) -> None:
+        if self.locust is not None:
+            self.locust.quit()  # the cluster stays, so the locustfile gets to remove its tables
+        super().tear_down()
+
     def _remove(self, cluster: Cluster) -> None:
         return
 

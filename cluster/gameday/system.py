@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
+from blackstart.errors import PlatformError
 from chaos.engine.system import InstrumentedSystem, Parts, RunOptions
 from chaos.planning.prepare import Prepared
 from cluster.gameday.actions.capacity import WithCapacity
 from cluster.gameday.actions.restores import ApiAccess, WithRestores
+from cluster.gameday.checks import shop
 from cluster.gameday.evidence.inspection import Inspection, Inspector
+from cluster.gameday.evidence.shop import ShopReading
+from cluster.gameday.locustfile import source as locustfiles
+from cluster.gameday.locustfile.both_loads import BothLoads
+from cluster.gameday.locustfile.processes import LocustProcesses, Routers
 from cluster.gameday.machines.database import Database
 from cluster.gameday.planning.prepare import topology_of
 from cluster.gameday.plants import module_of
@@ -34,20 +41,36 @@ class DynamoSystem(InstrumentedSystem):
 
     name = "dynamo"
     machine: Database
+    has_sockets = True
+    """Whether other processes can reach its routers, as Locust's must."""
 
     def __init__(self, prepared: Prepared, options: RunOptions) -> None:
         self.playbook, self.topology, self.seed = prepared.playbook, topology_of(prepared), prepared.seed
         self.options = options
         self._kinds = {action.kind for action in prepared.plan.actions}
         self._restores: WithRestores | None = None
+        self.locust: LocustProcesses | None = None
+        self._locustfile: Path | None = None
+        if self.playbook.load.locustfile and self.has_sockets:
+            self._locustfile = locustfiles.find(self.playbook.load.locustfile)
+            locustfiles.try_import(self._locustfile)
+        is_shop = self._locustfile is not None and locustfiles.is_shop(self._locustfile)
+        self._validates_shop = is_shop and self.playbook.verify.logical == "all"
+
+    def routers(self) -> Routers:
+        """Those of the first region, once the system is set up. Only a system with sockets is asked."""
+        raise PlatformError("no other process can reach this cluster")
 
     def inapplicable_checks(self) -> frozenset[str]:
         """The checks that this playbook and topology produce no evidence for."""
         verify, regions = self.playbook.verify, bool(self.topology.regions)
+        has_open_loop = self.playbook.load.rate > 0
         applies = {
             **dict.fromkeys(("replicas_agree", "archive_agrees"), verify.scrub != "none"),
             # Between regions, the only guarantee is that the last writer wins.
-            **dict.fromkeys(("durability", "linearizability", "eventual_reads"), not regions),
+            **dict.fromkeys(("durability", "linearizability", "eventual_reads"), has_open_loop and not regions),
+            "transactions": has_open_loop,
+            **dict.fromkeys(shop.NAMES, self._validates_shop),
             "regions": regions,
             "fair_share": verify.fair_share != "none",
             "dependencies": verify.dependencies != "none",
@@ -85,8 +108,21 @@ class DynamoSystem(InstrumentedSystem):
             deployments = Deployments(playbook, fleet, records.run.path, alarms, records.emit, plant)
             targets = targets._replace(procedures={"deploy": deployments})
         inspection = Inspection(playbook.verify, inspector, targets.watch, records, self.clock)
-        return parts._replace(targets=targets, readings=[*parts.readings, self._restores, inspection])
+        parts = self._with_locustfile(parts._replace(targets=targets), api)
+        return parts._replace(readings=[*parts.readings, self._restores, inspection])
+
+    def _with_locustfile(self, parts: Parts, api: ApiAccess) -> Parts:
+        if self._locustfile is None:
+            return parts
+        spec = self.playbook.load
+        self.locust = LocustProcesses(self._locustfile, spec.locust_users, self.routers(), self.records, self.clock)
+        parts = parts._replace(load=BothLoads(parts.load if spec.rate else None, self.locust))
+        if not self._validates_shop:
+            return parts
+        return parts._replace(readings=[*parts.readings, ShopReading(api, self.records, self.clock)])
 
     def tear_down(self) -> None:
+        if self.locust is not None:
+            self.locust.close()
         if self._restores is not None:
             self._restores.abandon()

@@ -22,7 +22,7 @@ from reports.rundir import (
     read_events,
     read_history,
 )
-from reports.rundir.history import TRANSACTIONS
+from reports.rundir.history import REQUEST, TRANSACTIONS
 from reports.violations import by_time, times_of
 
 FINDINGS_MAX = 20
@@ -55,11 +55,11 @@ class History:
     @property
     def by_item(self) -> dict[Item, list[Operation]]:
         """Operations on each item in order of invocation, items in order of their first operation. Transactions, which
-        are about several items, are not among them."""
+        are about several items, are not among them, nor a locustfile's requests, whose items are not known."""
         if self._by_item is None:
             groups: dict[Item, list[Operation]] = {}
             for operation in self.operations:
-                if operation.op in TRANSACTIONS:
+                if operation.op in TRANSACTIONS or operation.op == REQUEST:
                     continue
                 item = (operation.table, operation.key)
                 group = groups.get(item)

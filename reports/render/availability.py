@@ -13,6 +13,7 @@ from reports.render.layout import Section, html
 from reports.render.load_chart import load_chart
 from reports.render.run import ReportedRun
 from reports.rundir import CanarySummary
+from reports.rundir.history import REQUEST
 
 ROUTES_MAX = 20
 """Rows of the load's table: a locustfile with ids in its URLs has thousands of routes."""
@@ -61,7 +62,8 @@ def _by_zone_and_operation(run: ReportedRun) -> list[Row]:
     else:
         routers = {probe.endpoint: f"the router of zone {probe.endpoint_az}" for probe in run.evidence.probes}
         rows = [Row(f"clients in zone {az}", share) for az, share in shares.by_az.items()]
-    rows += [Row(WORDS.get(name, name), share) for name, share in shares.by_operation.items()]
+    words = WORDS | {REQUEST: "requests of the locustfile"}
+    rows += [Row(words.get(name, name), share) for name, share in shares.by_operation.items()]
     return rows + sorted(Row(f"through {routers.get(url, url)}", share) for url, share in shares.by_endpoint.items())
 
 

@@ -13,9 +13,11 @@ import msgspec
 from reports.rundir.clock import boot_s
 from reports.rundir.events import EventLog
 from reports.rundir.indexrows import IndexRows
+from reports.rundir.locust import LocustStatistics
 from reports.rundir.records import Leftovers, Plan, Scrub
 from reports.rundir.regions import RegionItems
 from reports.rundir.restores import RestoredTables
+from reports.rundir.shop import ShopTables
 from reports.rundir.streams import StreamReadings
 from reports.rundir.verdict import Verdict
 
@@ -50,6 +52,8 @@ class RunDir:
         self.restores = path / "restores.json"
         self.stream = path / "stream.json"
         self.regions = path / "regions.json"
+        self.locust = path / "locust.json"
+        self.shop = path / "shop.json"
         self.leftovers = path / "leftovers.json"
         self.host = path / "host.jsonl"
         self.verdict = path / "verdict.json"
@@ -139,6 +143,17 @@ class RunDir:
     def read_regions(self) -> RegionItems | None:
         """Read each region's items from ``regions.json``; None if it is missing. Raises :class:`RunDirError`."""
         return self._read(self.regions, RegionItems) if self.regions.exists() else None
+
+    def read_locust(self) -> LocustStatistics | None:
+        """Read Locust's statistics from ``locust.json``; None if it is missing. Raises :class:`RunDirError`."""
+        return self._read(self.locust, LocustStatistics) if self.locust.exists() else None
+
+    def write_shop(self, tables: ShopTables) -> None:
+        self._write(self.shop, tables)
+
+    def read_shop(self) -> ShopTables | None:
+        """Read the shop's tables from ``shop.json``; None if it is missing. Raises :class:`RunDirError`."""
+        return self._read(self.shop, ShopTables) if self.shop.exists() else None
 
     def write_leftovers(self, leftovers: Leftovers) -> None:
         self._write(self.leftovers, leftovers)

@@ -41,6 +41,8 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
     p50_ms: float | None = None
     p99_ms: float | None = None
     max_ms: float | None = None
+    of_locustfile: int = 0
+    """Those of ``operations`` that a playbook's locustfile sent, beside the open loop."""
 
     @property
     def sent_per_second(self) -> float:

@@ -31,6 +31,8 @@ ENTRY_POINTS = {
     "chaos.cli",
     "cluster.gameday.kubernetes.runtime",
     "loadgen.locust_recorder",
+    "loadgen.dynamodb.locust_master",
+    "loadgen.dynamodb.locust_worker",
 }
 """Run as programs, so that nobody has to import them."""
 

@@ -15,13 +15,13 @@ BYTES_MAX = 1 << 20
 STANDARD_INPUT = "/dev/stdin"
 
 
-def find(name: str, shipped: Path, kind: str, beside: Path | None = None) -> Path:
+def find(name: str, shipped: Path, kind: str, beside: Path | None = None, *, suffix: str = ".yaml") -> Path:
     """Resolve ``name`` to a file: the bare name of a file in ``shipped``, or a path relative to ``beside``, the working
     directory or the parent of ``shipped``.
 
     A pipe will do, and ``-`` is standard input. Raises :class:`DocumentError`, which names what there is.
     """
-    known = {path.stem.casefold(): path for path in sorted(shipped.glob("*.yaml"))}
+    known = {path.stem.casefold(): path for path in sorted(shipped.glob(f"*{suffix}"))}
     if name.casefold() in known:
         return known[name.casefold()]
     if name == "-":

@@ -54,6 +54,14 @@ def refuse_unsaturable(playbook: Playbook, runtime: str | None) -> None:
         )
 
 
+def refuse_without_load(playbook: Playbook, runtime: str | None) -> None:
+    """Raise :class:`InputError` if the simulator would leave out all the load."""
+    if playbook.load.rate == 0 and runtime == "simulated":
+        raise InputError(
+            "the simulator cannot run a locustfile, and load.rate is 0", hint="Play it with --runtime embedded."
+        )
+
+
 def refuse_on_engines(playbook: Playbook, actions: Iterable[Planned]) -> None:
     """Raise :class:`InputError` for ``deploy``, ``grow`` and ``release``: a multi-engine cluster's nodes are fixed."""
     found = [f"'{action.name}' ({action.kind})" for action in actions if action.kind in ("deploy", "grow")]

@@ -9,12 +9,15 @@ from pathlib import Path
 
 from blackstart._shared.documents.source import name_of
 from blackstart._shared.documents.variables import Variables, settings
+from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef
 from chaos.planning.prepare import Prepared, check_alarms, planned, refuse_alerts
-from chaos.playbook import load
+from chaos.playbook import Playbook, load
 from cluster import serving
 from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
+from cluster.gameday.actions.surge import KIND as SURGE
+from cluster.gameday.locustfile import source as locustfiles
 from cluster.gameday.planning.places import misplaced
 from cluster.gameday.planning.regions import check_regions
 from cluster.gameday.planning.unmet import unmet
@@ -47,6 +50,7 @@ def prepare(
     serving.refuse([*serving.lacking(topology), *fragile(topology)], name_of(topology_path))
     if topology_path.parent == topologies.DIRECTORY:
         playbook = playbook.model_copy(update={"topology": topology_path.stem})
+    playbook = _with_locustfile_found(playbook, path.parent)
     check_alarms(playbook, sorted(topology.azs))
     refuse_alerts(playbook)
     check_regions(playbook, topology)
@@ -55,6 +59,17 @@ def prepare(
     for action in prepared.plan.actions:
         warnings += unmet(action, prepared.playbook)
     return replace(prepared, warnings=tuple(warnings))
+
+
+def _with_locustfile_found(playbook: Playbook, beside: Path) -> Playbook:
+    """Name the locustfile so that the resolved playbook finds it from anywhere."""
+    if playbook.load.locustfile is None:
+        return playbook
+    if playbook.load.rate == 0 and any(action.action == SURGE for action in playbook.possible_actions):
+        raise InputError("a surge is the open loop's, and load.rate is 0", hint="Give the load a rate.")
+    path = locustfiles.find(playbook.load.locustfile, beside)
+    name = path.stem if path.parent == locustfiles.SHIPPED else str(path)
+    return playbook.model_copy(update={"load": playbook.load.model_copy(update={"locustfile": name})})
 
 
 def topology_of(prepared: Prepared) -> Topology:

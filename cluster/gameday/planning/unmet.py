@@ -16,6 +16,8 @@ def unmet(action: Planned, playbook: Playbook) -> list[str]:
     fault = playbook.method[action.number]
     if not isinstance(fault, FaultAction) or action.kind != "api-fault":
         return []
+    if playbook.load.locustfile is not None:  # whose requests are not known
+        return []
     about, begin = fault.fault.options, f"'{action.name}' can hit no request of the load"
     if about.tables and TABLE not in about.tables:
         return [f"{begin}: it is about the table {', '.join(about.tables)}, and the load uses the table {TABLE}"]

@@ -20,6 +20,7 @@ from reports.rundir import Event, Verdict
 from reports.system_report import Sections, SystemReport
 
 TEMPLATES = Path(__file__).with_name("templates")
+TASKS_MAX = 50
 
 
 @cache
@@ -33,6 +34,7 @@ def _html(template: str, **values: object) -> Markup:
 
 def render_sections(report: SystemReport, node_events: Sequence[Event], verdict: Verdict, axis: Axis) -> Sections:
     sections = [
+        *_locust(report),
         *_partitions(report, node_events, axis),
         *_deployments(report),
         *_leaders(report, verdict),
@@ -40,6 +42,21 @@ def render_sections(report: SystemReport, node_events: Sequence[Event], verdict:
         *_scrub(report),
     ]
     return Sections(sections, (TEMPLATES / "partitions.css").read_text())
+
+
+def _locust(report: SystemReport) -> Iterator[Section]:
+    statistics = report.run.read_locust()
+    if statistics is None or not statistics.seconds:
+        return
+    requests = sum(task.requests for task in statistics.tasks)
+    failures = sum(task.failures for task in statistics.tasks)
+    heading = (
+        f"Locust: up to {counted(statistics.peak_users, 'user')} sent {requests / statistics.seconds:,.0f} requests "
+        f"a second, and {failures:,} of {requests:,} failed"
+    )
+    busiest = sorted(statistics.tasks, key=lambda task: -task.requests)[:TASKS_MAX]
+    tasks = sorted(busiest, key=lambda task: (task.name, task.method))
+    yield Section("locust", "Locust", heading, _html("locust", statistics=statistics, tasks=tasks), always_open=True)
 
 
 def _partitions(report: SystemReport, node_events: Sequence[Event], axis: Axis) -> Iterator[Section]:

@@ -68,6 +68,7 @@ class SimulatedSystem(DynamoSystem):
     machine: SimulatedMachine
     kind = "simulated"
     shared = SHARED
+    has_sockets = False
 
     def __init__(
         self, prepared: Prepared, options: RunOptions, stop: StopRequest, sim: Simulation | None = None
@@ -85,6 +86,7 @@ class SimulatedSystem(DynamoSystem):
             self.shared,
             self.inapplicable_checks() | {"leftovers"},
             own_faults=OWN_FAULTS,
+            left_out=self._left_out(),
             in_process=True,
         )
         self.clock = self.scheduler = VirtualTime(self.sim, stop)
@@ -98,6 +100,12 @@ class SimulatedSystem(DynamoSystem):
         self.traffic: SimTraffic | None = None
         self.canaries: SimCanaries | None = None
         self._poller: asyncio.Task[None] | None = None
+
+    def _left_out(self) -> list[str]:
+        locustfile = self.playbook.load.locustfile
+        if self.has_sockets or locustfile is None:
+            return []
+        return [f"The simulator cannot run a locustfile, so this game day is played without {locustfile}."]
 
     def set_up(self) -> None:
         records, topology = self.records, self.topology

@@ -139,6 +139,9 @@ ELSEWHERE = (
     "checksums",
     "transactions",
     "indexes",
+    "shop_orders",
+    "shop_retries",
+    "shop_stock",
 )
 """Checks whose evidence these made-up runs do not have: modules of their own show that they can fail."""
 

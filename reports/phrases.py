@@ -11,6 +11,9 @@ from blackstart._shared.phrases import counted as counted
 from blackstart._shared.phrases import listed as listed
 from blackstart._shared.phrases import shortened as shortened
 
+SPAN_MIN_S = 0.05
+"""Anything shorter reads as ``0 s``."""
+
 
 def every(count: int, one: str, many: str = "") -> str:
     """Format a phrase for all of ``count`` things: ``the one disk``, ``all 3 disks``."""
@@ -64,7 +67,7 @@ def seconds(value: float) -> str:
 
 def span(value: float) -> str:
     """Format a duration in at most two units: ``18 s``, ``2 min 05 s``, ``3 d 4 h``."""
-    if 0.05 <= value < 0.95:
+    if SPAN_MIN_S <= value < 0.95:
         return seconds(value)
     whole = max(0, math.floor(value + 0.5))
     days, hours, minutes = whole // 86400, whole // 3600 % 24, whole // 60 % 60

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from reports.alerts.grading import UNNOTICED, names_of, word_for_telling
@@ -14,6 +15,7 @@ from reports.drill.secrecy import is_drill
 from reports.drill.steps import MITIGATED, STEPS, impact, losses
 from reports.expectations import STEADY_STATE
 from reports.phrases import (
+    SPAN_MIN_S,
     agreeing,
     counted,
     every,
@@ -273,13 +275,31 @@ def story(verdict: Verdict, plan: Plan) -> str:
     under = f"under a load of {sent:,.0f} requests a second" if sent else ""
     if not injected:
         return f"with no fault injected {under}".strip()
-    told = [_fault(fault, plan) for fault in injected[:3]]
-    told = [text for at, text in enumerate(told) if injected[at].kind != "restore" or text not in told[:at]]
+    told = _each_told(injected[:3], plan)
     if len(injected) > 3:
         told.append(counted(len(injected) - 3, "more fault") + " occurred")
     return " ".join(filter(None, ["when", listed(told), under]))
 
 
+def _each_told(faults: Sequence[FaultRecord], plan: Plan) -> list[str]:
+    """A clause for each fault. Those of ``_INSTANT`` that would read alike share one."""
+    texts = [_fault(fault, plan) for fault in faults]
+    times = Counter(texts)
+    told = []
+    for at, (fault, text) in enumerate(zip(faults, texts, strict=True)):
+        if fault.kind not in _INSTANT or times[text] == 1:
+            told.append(text)
+        elif text in texts[:at]:
+            continue
+        elif fault.kind == "restore":
+            told.append(text)
+        else:
+            told.append(f"{text} {times[text]} times")
+    return told
+
+
+_INSTANT = ("bit-rot", "grow", "restore")
+"""Kinds that happen at one moment. What ends them is the system's work, such as a repair."""
 _REHEARSALS = {
     RESTORE_BACKUP: "all data was destroyed and a backup restored",
     UPGRADE: "the project was upgraded and rolled back",
@@ -306,10 +326,13 @@ def fault_in_words(fault: FaultRecord, plan: Plan) -> str:
 
 
 def duration_in_words(fault: FaultRecord) -> str:
-    """``for 8 s``; empty if the fault has no end."""
-    if fault.healed_s is None or fault.injected_s is None or fault.kind in ("grow", "restore", *_REHEARSALS):
+    """``for 8 s``; empty if the fault has no end, or took no time."""
+    if fault.healed_s is None or fault.injected_s is None or fault.kind in (*_INSTANT, *_REHEARSALS):
         return ""
-    return f"for {span(fault.healed_s - fault.injected_s)}"
+    lasted_s = fault.healed_s - fault.injected_s
+    if lasted_s < SPAN_MIN_S:
+        return ""
+    return f"for {span(lasted_s)}"
 
 
 def declared_zones(nodes: Sequence[NodeInfo]) -> set[str]:

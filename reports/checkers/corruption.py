@@ -7,6 +7,7 @@ nothing and are counted by themselves. Whether a wrong answer was given is for t
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from blackstart.excuses import Excuse
 from reports.checkers.evidence import Check, History, faults_with_evidence, result_with
@@ -14,6 +15,45 @@ from reports.phrases import counted, shortened
 from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledger
 
 NAME = "corruption"
+
+
+class Tally(NamedTuple):
+    """How many places on disks were damaged, and what became of them. All summaries of the ledger use these counts.
+
+    Free space holds no data, so it is not part of ``damaged``.
+    """
+
+    damaged: int
+    found: int
+    repaired: int
+    overwritten: int
+    in_free_space: int
+
+    @classmethod
+    def of(cls, entries: Sequence[DamageEntry]) -> Tally:
+        damaged = [entry for entry in entries if entry.live is not False]
+        found = [entry for entry in damaged if entry.found_s is not None]
+        repaired = sum(entry.repaired_s is not None for entry in found)
+        overwritten = sum(entry.gone_s is not None and entry.found_s is None for entry in damaged)
+        return cls(len(damaged), len(found), repaired, overwritten, len(entries) - len(damaged))
+
+    def briefly(self) -> str:
+        """``4 places on disks were damaged, 4 found and 4 repaired``."""
+        if not self.damaged:
+            return "no data on disks was damaged"
+        places = counted(self.damaged, "place on a disk was", "places on disks were")
+        return f"{places} damaged, {self.found:,} found and {self.repaired:,} repaired"
+
+    def in_words(self) -> str:
+        """The same, with the damage that nothing had to find."""
+        notes = []
+        if self.overwritten:
+            notes.append(f"{counted(self.overwritten, 'was', 'were')} overwritten before any read")
+        if self.in_free_space:
+            notes.append(f"not counting {self.in_free_space:,} in free space")
+        if not notes:
+            return self.briefly()
+        return f"{self.briefly()} ({'; '.join(notes)})"
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
@@ -33,11 +73,7 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
     gone = [entry for entry in live if entry.gone_s is not None]
     missed = [entry for entry in live if entry.found_s is None and entry.gone_s is None]
     found = len(live) - len(gone) - len(missed)
-    tally = f"{found} of {counted(len(live), 'corruption')} in live bytes found"
-    if gone:
-        tally += f", {len(gone)} rewritten before anything read them"
-    if free := len(entries) - len(live):
-        tally += f"; {free} in free space"
+    tally = Tally.of(entries).in_words()
 
     findings = [_finding(entry, "was never found") for entry in missed]
     for entry in live:
@@ -51,7 +87,7 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
         return result_with(NAME, "unknown", f"{tally}: detection was not tested", len(entries))
 
     if delays_s := [entry.found_s - entry.injected_s for entry in live if entry.found_s is not None]:
-        tally += f", the slowest after {max(delays_s):.1f} s"
+        tally += f"; the slowest was found after {max(delays_s):.1f} s"
     excused = []
     if undetected := [entry.id for entry in gone if entry.found_s is None]:
         what = f"{counted(len(undetected), 'corruption was', 'corruptions were')} overwritten undetected"

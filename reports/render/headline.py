@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 from blackstart.claims import Claim
 from blackstart.excuses import Excuse
 from reports import wording
+from reports.checkers.corruption import Tally
 from reports.checkers.registry import checks
 from reports.expectations import STEADY_STATE
 from reports.first_violation import Circumstances, Violation, circumstances
@@ -60,7 +61,11 @@ def _pass(verdict: Verdict, plan: Plan) -> str:
     # The rest of a proof is its reservations, which stand below the headline.
     outcome = next((proof.partition(" (")[0].partition(", ")[0] for proof in proofs), "everything held")
     settings = _settings(circumstances(None, verdict), verdict, plan)
-    return fitting(*(_joined(outcome, setting) for setting in settings), outcome)
+    candidates = [*(_joined(outcome, setting) for setting in settings), outcome]
+    tally = Tally.of(verdict.damage)
+    if tally.damaged and not plan.foreign:  # only our database says what it has found
+        candidates = [f"{candidate}; {tally.briefly()}" for candidate in candidates] + candidates
+    return fitting(*candidates)
 
 
 def _joined(outcome: str, setting: str) -> str:

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
-from reports.phrases import counted, seconds
+from reports.checkers.corruption import Tally
+from reports.phrases import capitalised, counted, seconds
 from reports.render.layout import Section, html
 from reports.render.run import ReportedRun
 from reports.rundir import DamageEntry
@@ -43,8 +44,7 @@ def section(run: ReportedRun) -> Iterator[Section]:
         return
     heading, drawing = f"Faults damaged {counted(len(entries), 'place')} on disks", ""
     if not run.plan.foreign:  # only our database says what it has found
-        repaired = sum(tone(entry) == "ok" for entry in entries)
-        heading += f", and the database found and repaired {repaired}"
+        heading = capitalised(Tally.of(entries).in_words())
         drawing = figure(entries, run.evidence.seconds)
     body = html("sections/corruption", rows=rows(entries), drawing=Markup(drawing), is_observed=not run.plan.foreign)
     yield Section("corruption", "Corruption", heading, body)

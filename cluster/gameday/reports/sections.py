@@ -12,7 +12,8 @@ from markupsafe import Markup
 from cluster.gameday.reports import elections, partition_chart
 from cluster.gameday.reports.deployments import stories
 from cluster.gameday.reports.scrubbed import scrubbed
-from reports.phrases import counted, listed
+from reports.checkers.corruption import Tally
+from reports.phrases import capitalised, counted, listed
 from reports.render import layout
 from reports.render.charts import Axis
 from reports.render.layout import Section
@@ -39,7 +40,7 @@ def render_sections(report: SystemReport, node_events: Sequence[Event], verdict:
         *_deployments(report),
         *_leaders(report, verdict),
         *_replacements(verdict),
-        *_scrub(report),
+        *_scrub(report, verdict),
     ]
     return Sections(sections, (TEMPLATES / "partitions.css").read_text())
 
@@ -97,10 +98,12 @@ def _replacements(verdict: Verdict) -> Iterator[Section]:
         yield Section("replacements", "Replacements", heading, _html("replacements", replacements=verdict.replacements))
 
 
-def _scrub(report: SystemReport) -> Iterator[Section]:
+def _scrub(report: SystemReport, verdict: Verdict) -> Iterator[Section]:
     scrub = scrubbed(report.run)
     if scrub is None or not scrub.rows:
         return
     differing = sum(any(cell.tone == "failed" for cell in (*row.cells, row.archive)) for row in scrub.rows)
-    heading = f"The scrub found a difference in {differing or 'none'} of {counted(len(scrub.rows), 'partition')}"
-    yield Section("scrub", "Scrub", heading, _html("scrub", scrub=scrub), always_open=bool(differing))
+    heading = f"the last scrub found a difference in {differing or 'none'} of {counted(len(scrub.rows), 'partition')}"
+    if repaired := Tally.of(verdict.damage).repaired:
+        heading = f"after {counted(repaired, 'repair')}, {heading}"
+    yield Section("scrub", "Scrub", capitalised(heading), _html("scrub", scrub=scrub), always_open=bool(differing))

@@ -35,6 +35,13 @@ def test_what_was_checked_is_not_called_unchecked():
     assert headline(watched, 0.9, durable).endswith("failed during the faults; a probe allowed that.")
 
 
+def test_a_fault_that_takes_no_time_is_given_no_duration():
+    rot = msgspec.structs.replace(CRASH, kind="bit-rot")
+    instant = msgspec.structs.replace(CRASH, kind="restart", healed_s=1.01)
+    verdict = Verdict(verdict="passed", faults=[rot, instant, rot])
+    assert wording.story(verdict, SHOP) == "when web had its disk damaged 2 times and web was restarted"
+
+
 def test_an_outage_that_requests_merely_waited_out_is_named():
     verdict = verdict_on(SHOP, expect=EDGES, load=LoadSummary(max_ms=7000.0))
     assert verdict.why[0].endswith("The slowest request took 7.0 s.")

@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from reports.checkers.corruption import Tally, check
 from reports.conclude import conclude
 from reports.render.ledger import fate, figure, rows, tone
 from tests.helpers.report_runs import FAULT, Shape, ledger, make_run
@@ -32,6 +33,17 @@ def test_what_became_of_a_damage(entry: object, words: str, colour: str) -> None
     assert (fate(entry), tone(entry)) == (words, colour)  # type: ignore[arg-type]
 
 
+def test_every_place_is_counted_once_and_free_space_apart() -> None:
+    entries = [FOUND, MISSED, changed(found_by="read", found_s=40.0), changed(gone_s=40.0), changed(live=False)]
+    tally = Tally.of(entries)  # type: ignore[arg-type]
+    assert tally == Tally(damaged=4, found=2, repaired=1, overwritten=1, in_free_space=1)
+    assert tally.in_words() == (
+        "4 places on disks were damaged, 2 found and 1 repaired "
+        "(1 was overwritten before any read; not counting 1 in free space)"
+    )
+    assert check(entries, planned=True).why.startswith(tally.in_words())  # type: ignore[arg-type]
+
+
 def test_times_count_from_the_damage() -> None:
     (row,) = rows([FOUND])
     assert (row.found, row.repaired) == ("6.5 s", "8.0 s")
@@ -52,7 +64,10 @@ def test_verdict_and_report_carry_the_ledger(tmp_path: Path) -> None:
     verdict = conclude(run)
     assert [entry.found_by for entry in verdict.damage] == ["scrub"]
     page = run.report.read_text()
-    assert "Faults damaged 1 place on disks, and the database found and repaired 1" in page
+    counts = "1 place on a disk was damaged, 1 found and 1 repaired"
+    assert f"<h2>{counts}</h2>" in page
+    assert f"; {counts}</h1>" in page
+    assert "After 1 repair, the last scrub found a difference in none of 4 partitions" in page
     assert "found by scrub" in page
     bad = conclude(make_run(tmp_path, Shape(rate=60, rot="missed", seed=2)))
     assert bad.verdict == "failed"

@@ -195,22 +195,25 @@ def availability(
     def by(kind: str) -> dict[str, float]:
         return {name: share for (what, name), share in shares.items() if what == kind and name}
 
+    during = _during_faults(faults, operations, start_ns)
+    good_during = sum(map(is_good, during))
     return Availability(
         overall=shares.get(("", "")),
         by_az=by("az"),
         by_endpoint=by("endpoint"),
         by_operation=by("op"),
-        during_faults=_during(faults, operations, start_ns),
+        during_faults=round(good_during / len(during), 6) if during else None,
+        sent_during_faults=len(during),
+        failed_during_faults=len(during) - good_during,
     )
 
 
-def _during(faults: Sequence[FaultRecord], operations: Sequence[Operation], start_ns: int) -> float | None:
-    """The share of good operations among those that were due while any fault was active."""
+def _during_faults(faults: Sequence[FaultRecord], operations: Sequence[Operation], start_ns: int) -> list[Operation]:
+    """The operations that were due while any fault was active."""
     active = [fault for fault in faults if fault.injected_s is not None]
     injected = sorted(start_ns + (fault.injected_s or 0.0) * 1e9 for fault in active)
     healed = sorted(start_ns + fault.healed_s * 1e9 for fault in active if fault.healed_s is not None)
-    good = [is_good(o) for o in operations if bisect(injected, o.intended_ns) > bisect(healed, o.intended_ns)]
-    return round(sum(good) / len(good), 6) if good else None
+    return [o for o in operations if bisect(injected, o.intended_ns) > bisect(healed, o.intended_ns)]
 
 
 def fault_records(events: Iterable[Event]) -> list[FaultRecord]:

@@ -182,8 +182,7 @@ def unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     modes = plan.extra.get("availability_probes", ())
     if share is not None and share < 1:
         judged = next((words for mode, words in _JUDGED.items() if mode in modes), "no probe judged that")
-        failed = whole_percent(1 - share) if share <= 0.99 else "Under 1 %"
-        sentences.append(f"{failed} of the requests failed during the faults; {judged}.")
+        sentences.append(f"{_failed_requests(verdict, share)} failed during the faults; {judged}.")
     # Requests that wait for the end of an outage all succeed, and keep others from being sent.
     stalled = (verdict.load.max_ms or 0.0) >= STALL_MS
     slowest = f"The slowest request took {latency(verdict.load.max_ms or 0.0)}"
@@ -192,6 +191,23 @@ def unjudged(verdict: Verdict, plan: Plan) -> list[str]:
     elif stalled and share in (None, 1):
         sentences.append(f"{slowest}.")
     return sentences
+
+
+def share_misleads(verdict: Verdict) -> bool:
+    """Whether the faults met too little of the load for a share: few requests, or less than a second's worth."""
+    sent = verdict.availability.sent_during_faults
+    return sent is not None and sent < max(SHARE_MIN_REQUESTS, verdict.load.sent_per_second)
+
+
+def _failed_requests(verdict: Verdict, good_share: float) -> str:
+    """The requests that failed during the faults: ``28 % of the requests``, or ``18 requests``."""
+    if share_misleads(verdict):
+        return counted(verdict.availability.failed_during_faults or 0, "request")
+    if good_share > 0.99:
+        return "Under 1 % of the requests"
+    if 0 < good_share < 0.01:
+        return "Over 99 % of the requests"
+    return f"{whole_percent(1 - good_share)} of the requests"
 
 
 def _unnoticed(verdict: Verdict) -> list[str]:
@@ -204,6 +220,7 @@ def _unnoticed(verdict: Verdict) -> list[str]:
 
 
 STALL_MS = 1000.0
+SHARE_MIN_REQUESTS = 100
 _JUDGED = {"continuous": "a probe allowed that", "during": "a probe judged only their last seconds"}
 """By the mode of a probe of availability, what it made of the requests that failed."""
 

@@ -12,7 +12,7 @@ from reports.phrases import counted, percent
 from reports.render.layout import Section, html
 from reports.render.load_chart import load_chart
 from reports.render.run import ReportedRun
-from reports.rundir import CanarySummary
+from reports.rundir import CanarySummary, Verdict
 from reports.rundir.history import REQUEST
 
 ROUTES_MAX = 20
@@ -35,10 +35,18 @@ def load_section(run: ReportedRun) -> Iterator[Section]:
         sent = counted(run.verdict.load.operations, run.noun)
         heading = f"{percent(availability.overall)} of the load's {sent} succeeded"
     if availability.during_faults not in (None, availability.overall):
-        heading += f" in the whole run, and {percent(availability.during_faults or 0.0)} of those during the faults"
+        heading += f" in the whole run, and {_good_during_faults(run.verdict)} during the faults"
     rows = _by_route(run) if run.has_routes else _by_zone_and_operation(run)
     body = load_chart(run) + html("sections/availability", run=run, rows=rows)
     yield Section("load", "Load", heading, body)
+
+
+def _good_during_faults(verdict: Verdict) -> str:
+    availability = verdict.availability
+    if not wording.share_misleads(verdict):
+        return f"{percent(availability.during_faults or 0.0)} of those"
+    sent, failed = availability.sent_during_faults or 0, availability.failed_during_faults or 0
+    return f"{sent - failed:,} of the {sent:,}"
 
 
 def _by_route(run: ReportedRun) -> list[Row]:

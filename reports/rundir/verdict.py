@@ -110,6 +110,9 @@ class Availability(msgspec.Struct, kw_only=True, frozen=True):
     by_operation: dict[str, float] = {}
     during_faults: float | None = None
     """Of the load's operations that were due while a fault was active."""
+    sent_during_faults: int | None = None
+    failed_during_faults: int | None = None
+    """The counts behind ``during_faults``; None in verdicts that older releases stored."""
 
 
 class Step(msgspec.Struct, kw_only=True, frozen=True):

@@ -1,6 +1,7 @@
 """The headline says what was checked, and what suffered without being checked."""
 
 import msgspec
+import pytest
 
 from reports import metrics, wording
 from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
@@ -26,6 +27,24 @@ def test_with_edge_probes_only_it_names_them_and_the_requests_that_failed_unjudg
         "The system passed: when web was frozen for 2 s, the probe up held before and after the faults. "
         "No data was checked. 28 % of the requests failed during the faults; no probe judged that."
     )
+
+
+@pytest.mark.parametrize(
+    ("rate", "sent", "failed", "told"),
+    [
+        (180, 18, 18, "18 requests"),
+        (5, 40, 1, "1 request"),
+        (3000, 300, 300, "300 requests"),
+        (180, 900, 900, "100 % of the requests"),
+        (180, 900, 899, "Over 99 % of the requests"),
+        (180, 900, 1, "Under 1 % of the requests"),
+    ],
+)
+def test_failures_are_counted_where_a_share_would_mislead(rate, sent, failed, told):
+    during = Availability(during_faults=1 - failed / sent, sent_during_faults=sent, failed_during_faults=failed)
+    load = LoadSummary(operations=30 * rate, offered_per_second=rate)
+    verdict = verdict_on(SHOP, faults=[CRASH], expect=EDGES, load=load, availability=during)
+    assert f". {told} failed during the faults" in verdict.why[0]
 
 
 def test_what_was_checked_is_not_called_unchecked():
@@ -67,7 +86,8 @@ def test_a_run_that_checks_nothing_of_the_system_is_invalid():
 
 def test_only_requests_that_were_due_during_a_fault_count_for_it():
     load = [operation("get", n, n * 500_000_000, None if n in (0, 2) else n * 500_000_000) for n in range(10)]
-    assert metrics.availability(load, [CRASH]).during_faults == 0.75
+    during = metrics.availability(load, [CRASH])
+    assert (during.during_faults, during.sent_during_faults, during.failed_during_faults) == (0.75, 4, 1)
     assert metrics.availability(load).during_faults is None
 
 

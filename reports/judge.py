@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from blackstart.claims import Claim, excused_by
+from blackstart.claims import Claim
 from blackstart.excuses import Excuse
 from reports import canaries, expectations, metrics, wording
 from reports.alerts import expectations as alert_expectations
@@ -27,6 +27,7 @@ from reports.checkers.registry import run_checks
 from reports.drill import expectations as response_expectations
 from reports.drill.incident import Sources, incident_in
 from reports.drill.secrecy import is_drill
+from reports.named_results import with_named_results
 from reports.pressure import HostPressure
 from reports.run_claims import decided
 from reports.rundir import (
@@ -184,7 +185,7 @@ def judge(
     if is_drill(plan):
         draft = _with_incident(draft, evidence, watched)
     verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, draft, reason)), accepted)
-    return msgspec.structs.replace(verdict, why=_explanation(verdict, busy))
+    return with_named_results(msgspec.structs.replace(verdict, why=_explanation(verdict, busy)), plan)
 
 
 def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None) -> Verdict:
@@ -198,8 +199,7 @@ def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None) 
 
 def _explanation(verdict: Verdict, busy: str) -> list[str]:
     """The verdict's own reasons, followed by the details. ``busy`` describes pressure on the host, if any."""
-    why = [*verdict.why, *wording.details(verdict)]
-    why += [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
+    why = [*verdict.why, *wording.details(verdict), *wording.excuses(verdict)]
     why += [f"{check.name}: {check.why}" for check in verdict.checks if check.models and check.result == "ok"]
     quiet = [promise for promise in verdict.expect if promise.result == "ok" and promise.name.endswith("stays quiet")]
     why += [f"{promise.name}, but {promise.why}." for promise in quiet if promise.why]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
+from blackstart.claims import excused_by
 from reports.alerts.grading import UNNOTICED, names_of, word_for_telling
 from reports.canaries import alarm_named_in
 from reports.checkers.application_writes import NAME as JOURNEY
@@ -507,6 +508,11 @@ def details(verdict: Verdict) -> list[str]:
         succeeded = f"{percent(verdict.availability.overall)} of the load's {sent} succeeded"
         sentences.append("; ".join(filter(None, [succeeded, failures(verdict)])) + ".")
     return sentences
+
+
+def excuses(verdict: Verdict) -> list[str]:
+    """A sentence for each use of an excuse."""
+    return [f"Excused ({excused.excuse}): {excused.what}." for excused in excused_by(verdict.claims)]
 
 
 def failures(verdict: Verdict) -> str:

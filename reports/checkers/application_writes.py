@@ -344,4 +344,5 @@ CHECK = Check(
     title="Every confirmed write is there, once",
     meaning="A unique value in each write is read back in time, again at the end, and counted in a list.",
     proof="every acknowledged write is there",
+    validates="confirmed write",
 )

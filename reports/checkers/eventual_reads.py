@@ -58,4 +58,5 @@ CHECK = Check(
     title="Eventual reads return only written values",
     meaning="An eventual read may be stale, but what it returns was written to that item before.",
     failure="reads or writes gave wrong answers",
+    validates="eventual read",
 )

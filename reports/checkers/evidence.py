@@ -93,6 +93,10 @@ class Check(NamedTuple):
     """The clause for a verdict's first sentence if it fails."""
     proof: str = ""
     """The same if it passes. Only a check of what clients wrote and read has one."""
+    validates: str = ""
+    """Makes it a part of logical validation, and names one of the things that it looks at: ``acknowledged write``."""
+    scrubs: str = ""
+    """The same for the scrub: ``replica``."""
 
 
 def faults_with_evidence(run: RunDir) -> list[PlannedFault]:

@@ -142,4 +142,5 @@ CHECK = Check(
     ),
     failure="reads or writes gave wrong answers",
     proof="no strong read was wrong",
+    validates="strongly consistent operation",
 )

@@ -106,4 +106,5 @@ CHECK = Check(
     ),
     failure="transactions were not atomic or not strictly serializable",
     proof="no transaction showed an anomaly",
+    validates="transaction",
 )

@@ -55,6 +55,15 @@ class Tile(NamedTuple):
     tone: str = "plain"
 
 
+class ResultCard(NamedTuple):
+    """A named result right below a report's headline, such as the scrub. ``tone`` is that of a :class:`Section`."""
+
+    name: str
+    result: str
+    text: str
+    tone: str
+
+
 class Link(NamedTuple):
     """A hyperlink in a report."""
 
@@ -82,6 +91,7 @@ class Opening(NamedTuple):
     story: Story = Story()
     tiles: Sequence[Tile] = ()
     description: str = ""
+    results: Sequence[ResultCard] = ()
 
     @property
     def has_reservations(self) -> bool:

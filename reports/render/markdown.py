@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from reports.phrases import printable
+from reports.phrases import printable, sentence
 from reports.rundir import Verdict
 
 _MARKUP = re.compile(r"[][\\`*_<>|&~#$]|^[-+=]")
@@ -14,6 +14,7 @@ _MARKUP = re.compile(r"[][\\`*_<>|&~#$]|^[-+=]")
 def markdown(verdict: Verdict) -> str:
     verdict = verdict.for_display()
     headline, *reasons = verdict.why or [""]
+    named = [(name, it.result, sentence(it.why)) for name, it in verdict.named_results().items()]
     faults = [
         (fault.name, fault.kind, ", ".join(fault.targets), fault.effect, fault.detail) for fault in verdict.faults
     ]
@@ -23,6 +24,7 @@ def markdown(verdict: Verdict) -> str:
     parts = [
         f"## {verdict.verdict.upper()}: {as_text(verdict.title or verdict.playbook)}",
         as_text(headline),
+        table(("Summary", "Result", "Why"), named),
         bullets([reason for reason in reasons if reason not in headline]),
         table(("Fault", "Kind", "Targets", "Effect", "Evidence"), faults),
         table(("Check", "Result", "Why"), checks),

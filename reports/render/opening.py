@@ -16,13 +16,14 @@ from reports.phrases import counted, latency, moment, percent, seconds, sentence
 from reports.render import incident
 from reports.render.headline import clauses, fitting, headline
 from reports.render.lanes import Timeline
-from reports.render.layout import Fact, Link, Opening, Statement, Story, Tile
+from reports.render.layout import Fact, Link, Opening, ResultCard, Statement, Story, Tile
 from reports.render.overview import line_chart, overview
 from reports.render.reservations import reservations
 from reports.render.run import ReportedRun
 from reports.rundir import Plan, Verdict
 
 ROLES_MAX = 6
+TONES = {"passed": "ok", "failed": "failed", "untested": "unknown"}
 RUNTIMES = {
     "simulated": "A simulation of our database with {}",
     "embedded": "Our database in one process, with {} and simulated disks",
@@ -34,21 +35,36 @@ RUNTIMES = {
 
 def opening(run: ReportedRun) -> Opening:
     verdict = run.verdict
-    summary = run.evidence.system.summary(verdict)
-    text = incident.headline(run) or headline(verdict, run.plan, run.violation)
-    own_headline = with_figures(run.plan.extra.get("headline") or "", verdict) or summary.headline
-    if own_headline and verdict.verdict == "passed":  # a hope must never stand above a failure
-        text = fitting(own_headline)
+    text = headline_of(run)
     timelines = [overview(run, with_logs=verdict.verdict != "passed")]
-    if chart := _chart_of_load(run) or summary.chart:
+    if chart := _chart_of_load(run) or run.summary.chart:
         timelines = _with_own(timelines[0], line_chart(run, chart), verdict)
     story = _first_violation(run)._replace(timelines=[timeline for timeline in timelines if timeline.lanes])
-    facts = [*_setting(run), *incident.facts(run)]
-    facts += [*_other_results(verdict, text), *reservations(verdict.claims), *_unjudged(run)]
+    facts = facts_of(run, text)
     title = run.plan.title or run.plan.playbook
     kind = "drill" if is_drill(run.plan) else "game day"
     tiles = list(incident.tiles(run)) or list(_tiles(run))
-    return Opening(kind, title, verdict.verdict, text, facts, story, tiles, run.plan.description)
+    return Opening(kind, title, verdict.verdict, text, facts, story, tiles, run.plan.description, _cards(verdict))
+
+
+def headline_of(run: ReportedRun) -> str:
+    """The headline of a run's report: the playbook's or the system's own if it has passed, or else the usual one."""
+    verdict = run.verdict
+    own_headline = with_figures(run.plan.extra.get("headline") or "", verdict) or run.summary.headline
+    if own_headline and verdict.verdict == "passed":  # a hope must never stand above a failure
+        return fitting(own_headline)
+    return incident.headline(run) or headline(verdict, run.plan, run.violation)
+
+
+def facts_of(run: ReportedRun, headline: str) -> list[Fact]:
+    """The lines below the headline. Those with a tone qualify the verdict."""
+    facts = [*_setting(run), *incident.facts(run), *_other_results(run.verdict, headline)]
+    return [*facts, *reservations(run.verdict.claims), *_unjudged(run)]
+
+
+def _cards(verdict: Verdict) -> list[ResultCard]:
+    named = verdict.named_results()
+    return [ResultCard(name, it.result, sentence(it.why), TONES[it.result]) for name, it in named.items()]
 
 
 def _with_own(general: Timeline, own: Timeline, verdict: Verdict) -> list[Timeline]:

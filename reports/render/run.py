@@ -8,11 +8,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from blackstart.system import Summary
 from reports import metrics, wording
 from reports.checkers.registry import checks, run_checks
 from reports.drill.account import Account
 from reports.first_violation import Violation, first_violation
 from reports.judge import Evidence, gather
+from reports.named_results import with_named_results
 from reports.render import logs
 from reports.render.charts import Axis
 from reports.run_claims import decided
@@ -34,7 +36,7 @@ class ReportedRun:
         self.evidence = evidence
         self.plan = evidence.plan
         self.verdict = replace(
-            verdict,
+            with_named_results(verdict, self.plan),
             checks=[self._with_times(check) for check in verdict.checks],
             claims=verdict.claims or decided(verdict, self.plan).claims,
         )
@@ -53,6 +55,11 @@ class ReportedRun:
     @cached_property
     def violation(self) -> Violation | None:
         return first_violation(self.evidence, self.verdict)
+
+    @cached_property
+    def summary(self) -> Summary:
+        """The system's own headline and first chart."""
+        return self.evidence.system.summary(self.verdict)
 
     @cached_property
     def account(self) -> Account | None:

@@ -19,6 +19,8 @@ Result = Literal["ok", "failed", "unknown", "skipped"]
 STATES: dict[Result, State] = {"ok": "held", "failed": "refuted", "unknown": "untested", "skipped": "untested"}
 """What each result of a check says of its claim."""
 
+Outcome = Literal["passed", "failed", "untested"]
+
 SCHEMA = 1
 
 Finding = dict[str, Any]
@@ -340,6 +342,28 @@ class Expectation(msgspec.Struct, kw_only=True, frozen=True):
     excused: list[Excused] = []
 
 
+class NamedResult(msgspec.Struct, kw_only=True, frozen=True):
+    """The sum of several ``checks``. It has ``passed`` only if the run was completed and each of them held on evidence.
+
+    ``why`` has the key figures.
+    """
+
+    result: Outcome
+    why: str = ""
+    checks: list[str] = []
+
+
+class ScrubResult(NamedResult, kw_only=True, frozen=True):
+    """The scrub's result, with the places on disks that faults have ``damaged``, and how many of those the database
+    ``found``, ``repaired``, or had ``overwritten`` before any read. Those ``in_free_space`` are not among them."""
+
+    damaged: int = 0
+    found: int = 0
+    repaired: int = 0
+    overwritten: int = 0
+    in_free_space: int = 0
+
+
 class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     """The contents of ``verdict.json``: whether a run passed, with its checks, faults and measurements.
 
@@ -377,11 +401,21 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     """None unless the target file names a Prometheus."""
     incident: Incident | None = None
     """None unless the run is a drill whose fault was injected."""
+    logical_validation: NamedResult | None = None
+    """The checks of the clients' recorded operations. None unless the run was on our database."""
+    scrub: ScrubResult | None = None
+    """The checks of what the disks hold. None unless the run was on our database."""
 
     @property
     def exit_code(self) -> int:
         """What ``blackstart run`` exits with."""
         return EXIT_CODES[self.verdict]
+
+    def named_results(self) -> dict[str, NamedResult]:
+        """Logical validation and the scrub, by their titles."""
+        if self.logical_validation is None or self.scrub is None:
+            return {}
+        return {"Logical validation": self.logical_validation, "The scrub": self.scrub}
 
     def for_display(self) -> Verdict:
         """The verdict without the database checks that an external system skipped. ``verdict.json`` keeps them."""

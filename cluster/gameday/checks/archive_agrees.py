@@ -134,4 +134,5 @@ CHECK = Check(
         "A copy of each partition, built from its archived log alone, holds what its replicas hold at one barrier."
     ),
     failure="the archived log does not give the same data",
+    scrubs="archived segment",
 )

@@ -149,4 +149,5 @@ CHECK = Check(
     check_run,
     title="Indexes match their tables",
     failure="indexes do not match their tables",
+    validates="index row",
 )

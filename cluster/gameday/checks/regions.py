@@ -142,4 +142,5 @@ CHECK = Check(
     meaning="After the writes stopped, every region had the same items, and no write won against a later one.",
     failure="regions differ, or an older write won",
     proof="the regions ended equal, each item with its last write",
+    validates="replicated write",
 )

@@ -191,4 +191,5 @@ CHECK = Check(
     title="Replicas are identical",
     meaning="At a barrier in each partition's log all replicas hold the same items, compared by digest.",
     failure="replicas of the same data differ",
+    scrubs="replica",
 )

@@ -167,4 +167,5 @@ CHECK = Check(
     title="Tables were restored correctly and in time",
     failure="a table was restored incorrectly or too slowly",
     proof="what was restored was exactly as of its restore time",
+    validates="restored key",
 )

@@ -153,4 +153,5 @@ CHECK = Check(
     meaning="Each consumer was given every acknowledged change exactly once, and those of an item in order.",
     failure="the stream did not deliver every change once and in order",
     proof="the stream delivered every change once and in order",
+    validates="stream record",
 )

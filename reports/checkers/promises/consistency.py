@@ -220,4 +220,5 @@ CHECK = Check(
     meaning="The model that the target file gives for a node explains what its clients read.",
     failure="clients did not get the promised consistency",
     proof="clients got the promised consistency",
+    validates="operation",
 )

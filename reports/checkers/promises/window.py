@@ -110,4 +110,5 @@ CHECK = Check(
     check_run,
     title="Nothing acknowledged was lost",
     meaning="Every acknowledged write is present at the end, or a later write replaced it.",
+    validates="acknowledged write",
 )

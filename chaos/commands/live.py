@@ -32,6 +32,8 @@ BARS = "▁▂▃▄▅▆▇█"
 WIDTH = 48
 ECHO = 4
 """Columns reserved for the terminal's echo of Ctrl-C, twice: a wrapped line would not be erased."""
+BORDER = 6
+"""Columns of the panel's border that its subtitle cannot use."""
 STYLE = {"confirmed": "green", "healed": "green", "mismatch": "red", "failed": "red", "ended": "green"}
 
 INCIDENT = {"harm": "the load is being hurt", "mitigated": "the incident is mitigated", "expired": "the time is up"}
@@ -61,7 +63,8 @@ class ScreenState:
             self.zones.setdefault(str(event["az"]), deque(maxlen=WIDTH)).append(event)
             return None
         line = self.line(kind, event)
-        if line is not None:
+        # The panel has a line of its own for redundancy, which would push all else out of the recent events.
+        if line is not None and kind != "redundancy":
             self.last.append(f"{event['t']:7.1f}s  {line}")
         return line
 
@@ -78,9 +81,10 @@ class ScreenState:
             self.faults[name] = (state, list(event.get("targets", [])), str(event.get("detail", "")))
             return f"{name}: {state}" + (f" ({event['detail']})" if event.get("detail") else "")
         if kind == "redundancy":
-            self.redundancy = event
-            lacking = ", but some lack a storage replica" if event["full"] and not event.get("whole", True) else ""
-            return f"{event['groups'] - event['below']} of {event['groups']} groups have all their voters{lacking}"
+            before, self.redundancy = self.redundancy, event
+            if before and redundancy_text(before) == redundancy_text(event):
+                return None
+            return redundancy_text(event)
         if kind == "leader":
             return f"{event['group']}: leader {event['previous'] or 'nobody'} -> {event['node'] or 'nobody'}"
         if kind == "node":
@@ -115,6 +119,8 @@ class Display:
         self.state = ScreenState(is_hidden=prepared.playbook.is_hidden)
         self.simulated: Callable[[], float] | None = None
         """The clock of a simulation: one with much to repair can take minutes without an event."""
+        self.page_url = ""
+        """That of the run's live page, which a long plan has pushed off the screen."""
         self._lock = threading.Lock()
         self._live: Live | None = None
         self._said_at = self._heard_at = time.monotonic()
@@ -135,6 +141,9 @@ class Display:
 
     def take(self, event: dict[str, Any]) -> None:
         """Apply an event of the run to the screen state, and print it if there is no live display."""
+        if event["event"] == "page":  # above the panel, where it stays
+            self.console.print(page_line(str(event["name"]), str(event["url"])), soft_wrap=True)
+            return
         with self._lock:
             line = self.state.take(event)
             self._heard_at = time.monotonic()
@@ -169,14 +178,17 @@ class Display:
     def picture(self) -> RenderableType:
         with self._lock:
             state = self.state
-            parts: list[RenderableType] = [self._phases(), self._zones(), self._faults()]
+            parts: list[RenderableType] = [self._phases(), self._zones(), self._faults(), *self._redundancy()]
             parts.append(Text("\n".join(state.last), style="dim", overflow="fold"))
         now = state.t if self.simulated is None else self.simulated()
         title = f"[bold]{escape(self.prepared.plan.title)}[/bold]  seed {self.prepared.seed}  {now:.0f}s"
         if self.prepared.playbook.is_hidden:
             title, parts = f"[bold]Drill[/bold]  {now:.0f}s", parts[1:]
         width = self.console.width - ECHO
-        return Panel(Group(*parts), title=title, title_align="left", border_style="cyan", width=width)
+        panel = Panel(Group(*parts), title=title, title_align="left", border_style="cyan", width=width)
+        if len(self.page_url) <= width - BORDER:  # a part of it would be of no use
+            panel.subtitle, panel.subtitle_align = Text(self.page_url), "left"
+        return panel
 
     def _phases(self) -> Text:
         text = Text()
@@ -213,11 +225,26 @@ class Display:
             table.add_row(Text(f"⚡ {name}"), Text(state, style=STYLE.get(state, "yellow")), Text(shown, style="dim"))
         if self.state.alarms:
             table.add_row("alarms", Text(", ".join(self.state.alarms), style="bold red"), "")
-        whole = self.state.redundancy
-        if whole:
-            style = "green" if whole["full"] else "red"
-            table.add_row("groups", Text(f"{whole['groups'] - whole['below']}/{whole['groups']} full", style=style), "")
         return table
+
+    def _redundancy(self) -> list[Text]:
+        event = self.state.redundancy
+        if not event:
+            return []
+        return [Text(redundancy_text(event), style="green" if event["full"] else "red")]
+
+
+def redundancy_text(event: dict[str, Any]) -> str:
+    """The status line for a ``redundancy`` event."""
+    text = f"{event['groups'] - event['below']} of {event['groups']} groups have all their voters"
+    if event["full"] and not event.get("whole", True):
+        return f"{text}, but some lack a storage replica"
+    return text
+
+
+def page_line(name: str, url: str) -> Text:
+    """The line that tells where a page is served. Print it with ``soft_wrap``, so that the URL can be copied."""
+    return Text.assemble((f"{name}: ", "bold"), url)
 
 
 def spark(values: list[int]) -> str:

@@ -6,26 +6,32 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
 import msgspec
 import typer
+from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
 from blackstart.errors import InputError
 from chaos.commands.compare import hold_against
+from chaos.commands.ending import show_named_results, show_verdict
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.progress import working
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console, results
 from chaos.commands.which_run import HELP, directory_of, game_day
+from reports.checkers.registry import checks
 from reports.conclude import publish, stored_verdict, unrepeatable
 from reports.figures import NOT_RECORDED
-from reports.judge import gather, judge
+from reports.judge import Evidence, gather, judge
+from reports.named_results import with_named_results
+from reports.phrases import counted
 from reports.render.markdown import markdown
-from reports.rundir import Verdict
+from reports.rundir import CheckResult, Plan, Verdict
 
 app = typer.Typer(add_completion=False)
 recheck_app = typer.Typer(add_completion=False)
@@ -57,7 +63,8 @@ def report(
     elif len(arguments) == 1 and (directory / SEARCH).exists():
         _draw_search(directory, as_json, as_markdown)
     elif as_markdown:
-        print(markdown(stored_verdict(game_day(arguments[0]))))
+        run = game_day(arguments[0])
+        print(markdown(with_named_results(stored_verdict(run), run.read_plan())))
     elif arguments[0] == "compare":
         if len(arguments) != 3:
             raise InputError("compare takes two run directories: blackstart report compare A B")
@@ -83,7 +90,7 @@ def recheck(
         evidence = gather(directory)
         verdict = judge(evidence, also=unrepeatable(directory), accepted=accept or ())
     before = directory.read_verdict()
-    show_verdict(verdict.for_display(), beside_json=as_json)
+    _show_rechecked(verdict, evidence, results(beside_json=as_json))
     took = time.perf_counter() - began
     judged = f"{len(evidence.history.operations):,} operations of {directory.path.name} judged in {took:.1f} s"
     out.print(f"[dim]{judged}[/dim]", soft_wrap=True)
@@ -98,16 +105,34 @@ def recheck(
     raise typer.Exit(verdict.exit_code)
 
 
-def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
-    out = results(beside_json=beside_json)
-    colour = COLOURS.get(verdict.verdict, "yellow")
-    out.print(f"[bold {colour}]{verdict.verdict.upper()}[/]  {escape(verdict.why[0] if verdict.why else '')}")
-    for reason in verdict.why[1:]:
-        out.print(f"  {escape(reason)}", soft_wrap=True)
+def _show_rechecked(verdict: Verdict, evidence: Evidence, out: Console) -> None:
+    show_verdict(verdict, lambda: evidence, out)
+    shown = verdict.for_display()
+    unasked = [check for check in shown.checks if _is_unasked(check, evidence.plan)]
+    out.print(_table(shown, [check for check in shown.checks if check not in unasked]))
+    if unasked:
+        out.print(_unasked_in_words(unasked, evidence.plan), style="dim")
+    show_named_results(verdict, out)
+
+
+def _is_unasked(check: CheckResult, plan: Plan) -> bool:
+    return check.result == "skipped" and check.name in checks() and check.name not in plan.checks
+
+
+def _unasked_in_words(unasked: Sequence[CheckResult], plan: Plan) -> str:
+    text = f"{counted(len(unasked), 'more check was', 'more checks were')} not asked for"
+    known = plan.extra.get("known_checks", ())
+    if any(check.name not in known for check in unasked):
+        return f"{text}, or did not exist yet."
+    return f"{text}."
+
+
+def _table(verdict: Verdict, shown: Sequence[CheckResult]) -> Table:
+    """A row for each of the ``shown`` checks, and for each expectation."""
     table = Table(box=None, padding=(0, 2, 0, 0), header_style="dim")
     for title in ("check", "result", "checked", "why"):
         table.add_column(title, justify="right" if title == "checked" else "left")
-    for check in verdict.checks:
+    for check in shown:
         table.add_row(
             escape(check.name),
             f"[{COLOURS.get(check.result, 'red')}]{check.result}[/]",
@@ -119,7 +144,7 @@ def show_verdict(verdict: Verdict, *, beside_json: bool = False) -> None:
         table.add_row(
             escape(promise.name), f"[{COLOURS.get(promise.result, 'red')}]{promise.result}[/]", "", escape(why)
         )
-    out.print(table)
+    return table
 
 
 def _draw(path: str, as_json: bool) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -17,20 +16,25 @@ from rich.markup import escape
 from blackstart.errors import ExitCode, InputError
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
-from chaos.commands.compose.private_copy import PrivateCopy, may_be_drill
+from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
-from chaos.commands.live import Display
+from chaos.commands.ending import show_ending
+from chaos.commands.live import Display, page_line
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
-from chaos.commands.show import show_hidden_plan, show_plan, show_verdict
+from chaos.commands.run_page import NAME as LIVE_PAGE
+from chaos.commands.run_page import RunPage
+from chaos.commands.show import show_hidden_plan, show_plan
 from chaos.commands.terminal import at_terminal, console, results
+from chaos.commands.watching.dashboard import bound
 from chaos.commands.watching.receivers import Receivers
 from chaos.engine.environment import Environment
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
+from chaos.machines.docker import engine
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.search.player import Player
 from reports.drill.secrecy import public_event
@@ -40,8 +44,8 @@ from reports.rundir import Verdict
 if TYPE_CHECKING:
     from chaos.commands.drills.pages import HostedDrill
 
-NO_PAGES = "--port and --public-url are for the pages of a drill"
-USE_DASHBOARD = "For other game days, start 'blackstart dashboard'."
+NO_PAGE = "--port and --public-url are for a live page, and this run has none"
+USE_DASHBOARD = "Start 'blackstart dashboard' instead."
 
 app = typer.Typer(add_completion=False)
 
@@ -51,7 +55,7 @@ PlaybookArgument = Annotated[
 ]
 DryOption = Annotated[bool, typer.Option("--dry", help="Print the plan and stop; only a private copy is started.")]
 PortOption = Annotated[
-    int, typer.Option(min=0, max=65535, help="Port of loopback for a drill's pages; by default, a free one.")
+    int, typer.Option(min=0, max=65535, help="Port of loopback for the live page; by default, a free one.")
 ]
 NotifyOption = Annotated[
     str | None, typer.Option(metavar="FILE", help="Notification receivers; see 'blackstart schema notify'.")
@@ -115,12 +119,16 @@ def run(
         raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     with ExitStack() as stack:
         if private_copy is not None:
-            if (port or public_url) and not (dry or repeats):
-                _check_pages(playbook, values or (), port)
+            if port and not (dry or repeats):
+                bound(port).close()  # a port that is taken is refused before the copy takes its time to start
             environment = stack.enter_context(private_copy.started_for(playbook, values or (), out))
         prepared = environment.prepare(playbook, seed, values or ())
         people = results() if dry else console()
         audience = audience_of(notify, prepared, people, silence=silence)
+        page = None
+        if not (dry or repeats or prepared.playbook.is_drill) and _can_be_watched(runtime):
+            page = stack.enter_context(RunPage(port, public_url).served())
+            people.print(page_line(LIVE_PAGE, page.url), soft_wrap=True)
         _announce(prepared, planted, people, dry=dry, as_json=as_json)
         if dry:
             return
@@ -132,19 +140,17 @@ def run(
         drill = None
         if prepared.playbook.is_drill and runtime != "simulated":
             drill = stack.enter_context(_hosted(environment, prepared, port, public_url, people, no_human=no_human))
-        elif port or public_url:
-            raise InputError(NO_PAGES, hint=USE_DASHBOARD)
-        game, verdict = play(environment, prepared, options, people, audience, no_human=no_human, drill=drill)
+        elif page is None and (port or public_url):
+            raise InputError(NO_PAGE, hint=USE_DASHBOARD)
+        game, verdict = play(
+            environment, prepared, options, people, audience, no_human=no_human, drill=drill, page=page
+        )
         finish(game, verdict, as_json=as_json)
 
 
-def _check_pages(playbook: str, values: Sequence[str], port: int) -> None:
-    """Raise :class:`InputError` for pages that could not be served, before a private copy takes its time to start."""
-    from chaos.commands.watching.dashboard import bound
-
-    if not may_be_drill(playbook, values):
-        raise InputError(NO_PAGES, hint=USE_DASHBOARD)
-    bound(port).close()
+def _can_be_watched(runtime: str | None) -> bool:
+    """Whether a live page is of use: not in virtual time, nor in a virtual machine that no browser reaches."""
+    return runtime != "simulated" and not engine.is_beside_it()
 
 
 def _hosted(
@@ -196,12 +202,14 @@ def play(
     *,
     no_human: bool,
     drill: HostedDrill | None = None,
+    page: RunPage | None = None,
 ) -> tuple[GameDay, Verdict]:
     """Run the game day with live display and notifications."""
+    pages = drill or page
 
     def tell(event: dict[str, Any]) -> None:
-        if drill is not None and (event["event"], event.get("state")) == ("run", "begin"):
-            drill.show(game.run.path)
+        if pages is not None and (event["event"], event.get("state")) == ("run", "begin"):
+            pages.show(game.run.path)
         visible = public_event(event) if prepared.playbook.is_hidden else event
         if visible is None:
             return
@@ -213,6 +221,8 @@ def play(
 
     stop = StopRequest() if drill is None else drill.stop
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:
+        if page is not None:
+            display.page_url = page.url
         if not no_human:
             options = replace(options, ask=display.ask)
         game = environment.game_day(prepared, options, stop, tell, display.progress)
@@ -230,7 +240,7 @@ def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
     if verdict.verdict == "passed" and met and may_be_luck:
         luck = f"It met {counted(met, 'fault')} in one play, which can pass by luck: try run --repeat 10, or explore."
         verdict = msgspec.structs.replace(verdict, why=[*verdict.why, luck])
-    show_verdict(_with_lesson(verdict, game.playbook.verify.lesson), game.run.report, people)
+    show_ending(_with_lesson(verdict, game.playbook.verify.lesson), game.run, people)
     if verdict.incident is not None:
         people.print(f"post-mortem draft: {escape(str(game.run.postmortem))}", soft_wrap=True)
     if as_json:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 
 from rich.console import Console
 from rich.markup import escape
@@ -19,7 +18,6 @@ from chaos.playbook.actions import held_until, lasts_until_new_leader, moment_of
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.probes import StopCondition
 from reports.phrases import counted, shortened
-from reports.rundir import Verdict
 from reports.rundir.records import Promises
 
 NARROW = 100
@@ -216,12 +214,6 @@ def action_cells(action: Planned, playbook: Playbook) -> tuple[str, str, str, st
         who = ", ".join(action.targets) or "nobody (on-empty: skip)"
     what = f"{action.name}\n{action.kind} {options}".rstrip()
     return format_duration(action.start_s), format_duration(action.end_s), what, who, action.undo
-
-
-def show_verdict(verdict: Verdict, report: Path, people: Console) -> None:
-    """Print the verdict and the path of the report."""
-    show_result(verdict.verdict, verdict.why or [""], people)
-    people.print(f"report: {escape(str(report))}", soft_wrap=True)
 
 
 def show_result(word: str, sentences: Sequence[str], people: Console, *, wraps: bool = True) -> None:

@@ -17,11 +17,12 @@ from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import settings
 from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import signals_interrupt
+from chaos.commands.ending import show_ending
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, environment_of
 from chaos.commands.options import ForceOption
 from chaos.commands.run import play
-from chaos.commands.show import show_plan, show_verdict
+from chaos.commands.show import show_plan
 from chaos.commands.terminal import console, results
 from chaos.engine.environment import Environment
 from chaos.engine.hours import Hours
@@ -168,7 +169,7 @@ class Suite:
             game, verdict = play(environment, prepared, options, console(), None, no_human=True)
         except InputError as error:
             return Played(path.stem, "refused", str(error), ExitCode.INPUT, interrupted=isinstance(error, LockedOut))
-        show_verdict(verdict, game.run.report, console())
+        show_ending(verdict, game.run, console())
         code = ExitCode.PLATFORM if game.failure is not None and verdict.verdict != "failed" else verdict.exit_code
         interrupted = game.stop.ended == "interrupted" or game.stop.hurry.is_set()
         return Played(path.stem, verdict.verdict, verdict.why[0], code, game.run.path.name, interrupted)

@@ -9,7 +9,7 @@ import msgspec
 
 from blackstart.errors import InputError
 from chaos.commands.deployer import Replay
-from chaos.commands.show import show_verdict
+from chaos.commands.ending import show_ending
 from chaos.commands.terminal import console, results
 from cluster.gameday.commands.plants import for_exploring
 from cluster.gameday.explore.language.file import to_yaml
@@ -34,7 +34,7 @@ def run_scenario(path: Path, scenario: Scenario, options: Replay) -> int:
         return 0
     module = for_exploring(scenario.plant) if scenario.plant else None
     run, verdict = play_recorded(scenario, module, path.stem, options.out)
-    show_verdict(verdict, run.report, results(beside_json=options.as_json))
+    show_ending(verdict, run, results(beside_json=options.as_json))
     if options.as_json:
         print(run.verdict.read_text().rstrip())
     return int(verdict.exit_code)

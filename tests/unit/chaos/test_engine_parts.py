@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import re
 import signal
 import threading
 import time
@@ -282,10 +283,30 @@ def test_the_live_picture_draws(tmp_path: Path) -> None:
     display.take({"t": 1.0, "event": "fault", "name": "dark", "targets": list("abcdef"), "state": "injected"})
     console.print(display.picture())
     text = console.export_text()
-    for wanted in ("zone a", "80 ok/s", "2 unanswered", "3/5 full", "dark", "and 2 more"):
+    for wanted in ("zone a", "80 ok/s", "2 unanswered", "3 of 5 groups", "dark", "and 2 more"):
         assert wanted in text
     widest = max(len(line.rstrip()) for line in text.splitlines())
     assert widest <= 120 - len("^C^C"), "a terminal would wrap these lines when somebody ends the run"
+
+
+def test_redundancy_is_one_changing_line_and_is_not_repeated_in_a_file() -> None:
+    console = Console(file=(out := io.StringIO()), width=120)
+    display = Display(prepare("az-power-off"), console)
+    for below in (2, 1, 1, 1):
+        display.take({"t": 1.0, "event": "redundancy", "full": False, "groups": 5, "below": below})
+    assert re.findall(r"\d of 5", out.getvalue()) == ["3 of 5", "4 of 5"]
+    with console.capture() as panel:
+        console.print(display.picture())
+    assert re.findall(r"\d of 5", panel.get()) == ["4 of 5"]
+
+
+@pytest.mark.parametrize("is_terminal", [False, True])
+def test_a_page_is_told_in_one_line_that_can_be_copied(is_terminal: bool) -> None:
+    out, url = io.StringIO(), f"http://127.0.0.1:8089/[a]?token={'x' * 80}"
+    console = Console(file=out, width=60, force_terminal=is_terminal, color_system=None, _environ={"TERM": "xterm"})
+    with Display(prepare("az-power-off"), console) as display:
+        display.take({"t": 1.0, "event": "page", "name": "Locust", "url": url})
+    assert f"Locust: {url}\n" in out.getvalue()
 
 
 def test_a_dumb_terminal_gets_lines() -> None:

@@ -44,14 +44,14 @@ def test_the_players_limit_does_not_tell_which_fault_was_drawn(tmp_path, text, l
     assert said == {f"at most 15m in all; the players have {limit} from the injection"}
 
 
-@pytest.mark.parametrize(("text", "why"), [(PLAYBOOK, "already in use"), (ORDINARY, "are for the pages of a drill")])
-def test_a_wrong_port_is_refused_before_the_copy_starts(tmp_path, monkeypatch, capsys, text, why):
+@pytest.mark.parametrize("text", [PLAYBOOK, ORDINARY])
+def test_a_wrong_port_is_refused_before_the_copy_starts(tmp_path, monkeypatch, capsys, text):
     monkeypatch.setattr(PrivateCopy, "started_for", lambda *_: pytest.fail("the copy was started"))
     (tmp_path / "drill.yaml").write_text(text)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         words = ["--targets=targets.yaml", "--compose=compose.yaml", f"--port={taken.getsockname()[1]}"]
         assert blackstart(["run", str(tmp_path / "drill.yaml"), *words]) == 2
-    assert why in capsys.readouterr().err
+    assert "already in use" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("is_terminal", [False, True])

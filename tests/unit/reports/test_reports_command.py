@@ -12,6 +12,7 @@ from typing import NamedTuple
 import pytest
 
 from chaos.cli import run
+from reports.checkers.registry import checks
 from reports.conclude import conclude
 from reports.rundir import CheckResult, Plan, RunDir, played
 from tests.helpers.report_runs import Shape, make_run
@@ -65,6 +66,14 @@ def test_recheck_exits_with_the_verdict_and_prints_one_object(blackstart: Blacks
     assert "FAILED" in done.stderr
     assert (runs[1] / "verdict.json").read_bytes() == stored
     assert blackstart("recheck", str(runs[0])).returncode == 0
+
+
+def test_recheck_counts_the_checks_that_were_not_asked_for(blackstart: Blackstart, runs: tuple[Path, Path]) -> None:
+    asked = RunDir.open(runs[0]).read_plan().checks
+    lines = blackstart("recheck", str(runs[0])).stdout.splitlines()
+    rows = [line.split()[0] for line in lines if line and line.split()[0] in checks()]
+    assert rows == asked
+    assert f"{len(checks()) - len(asked)} more checks were not asked for, or did not exist yet." in lines
 
 
 def test_recheck_keeps_what_only_the_run_itself_could_see(blackstart: Blackstart, tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from rich.table import Table
 
 from blackstart.errors import InputError
 from chaos.commands.compare import hold_against
-from chaos.commands.ending import show_named_results, show_verdict
+from chaos.commands.following.ending import show_named_results, show_verdict
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.progress import working
 from chaos.commands.show import COLOURS

@@ -18,14 +18,14 @@ from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
 from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
-from chaos.commands.ending import show_ending
-from chaos.commands.live import Display, page_line
+from chaos.commands.following.ending import show_ending
+from chaos.commands.following.live import Display, page_line
+from chaos.commands.following.run_page import NAME as LIVE_PAGE
+from chaos.commands.following.run_page import RunPage
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
-from chaos.commands.run_page import NAME as LIVE_PAGE
-from chaos.commands.run_page import RunPage
 from chaos.commands.show import show_hidden_plan, show_plan
 from chaos.commands.terminal import at_terminal, console, results
 from chaos.commands.watching.dashboard import bound
@@ -105,12 +105,7 @@ def run(
     environment = environment_of(runtime, cluster, targets, flags, plant=plant, keep=keep)
     private_copy = PrivateCopy.of(targets, compose, profiles, skipped, allowed)
     scenario = None if cluster or targets else deployer(GIVE_TARGETS).scenario(playbook)
-    if repeats and (notify or keep or scenario):
-        raise InputError("--repeat cannot go with --notify, --keep or a scenario of the simulator")
-    if notify is not None and (scenario is not None or runtime == "simulated"):
-        raise InputError("--notify needs the real clock", hint="Play a playbook with --runtime embedded.")
-    if scenario is not None and accept:
-        raise InputError("--accept is for playbooks", hint="Give it to 'blackstart recheck latest' afterwards.")
+    _refuse_conflicts(runtime, repeats, notify, accept, keep=keep, is_scenario=scenario is not None)
     if scenario is not None:
         raise typer.Exit(scenario(Replay(runtime, seed, plant, out, dry, as_json)))
     planted = deployer(REINSTALL).seeded_bug(plant) if plant is not None else None
@@ -146,6 +141,23 @@ def run(
             environment, prepared, options, people, audience, no_human=no_human, drill=drill, page=page
         )
         finish(game, verdict, as_json=as_json)
+
+
+def _refuse_conflicts(
+    runtime: str | None,
+    repeats: int | None,
+    notify: str | None,
+    accept: list[str] | None,
+    *,
+    keep: bool,
+    is_scenario: bool,
+) -> None:
+    if repeats and (notify or keep or is_scenario):
+        raise InputError("--repeat cannot go with --notify, --keep or a scenario of the simulator")
+    if notify is not None and (is_scenario or runtime == "simulated"):
+        raise InputError("--notify needs the real clock", hint="Play a playbook with --runtime embedded.")
+    if is_scenario and accept:
+        raise InputError("--accept is for playbooks", hint="Give it to 'blackstart recheck latest' afterwards.")
 
 
 def _can_be_watched(runtime: str | None) -> bool:

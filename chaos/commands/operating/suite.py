@@ -17,7 +17,7 @@ from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import settings
 from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import signals_interrupt
-from chaos.commands.ending import show_ending
+from chaos.commands.following.ending import show_ending
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.environment import RunningOption, TargetsOption, environment_of
 from chaos.commands.options import ForceOption

@@ -9,7 +9,7 @@ import msgspec
 
 from blackstart.errors import InputError
 from chaos.commands.deployer import Replay
-from chaos.commands.ending import show_ending
+from chaos.commands.following.ending import show_ending
 from chaos.commands.terminal import console, results
 from cluster.gameday.commands.plants import for_exploring
 from cluster.gameday.explore.language.file import to_yaml

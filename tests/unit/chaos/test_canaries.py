@@ -12,7 +12,7 @@ import pytest
 from blackstart.errors import InputError
 from canaries.alarms.board import AlarmBoard
 from canaries.monitor.display import line, picture
-from chaos.commands.live import ScreenState
+from chaos.commands.following.live import ScreenState
 from chaos.engine.canary import RealCanaries
 from chaos.errors import FileProblems
 from chaos.playbook import parse

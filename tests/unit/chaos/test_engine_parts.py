@@ -18,7 +18,7 @@ import yaml
 from rich.console import Console
 
 from blackstart.errors import InputError, PlatformError
-from chaos.commands.live import Display, ScreenState, spark
+from chaos.commands.following.live import Display, ScreenState, spark
 from chaos.commands.show import show_plan
 from chaos.engine import records
 from chaos.engine.realtime import RealClock
@@ -317,7 +317,7 @@ def test_a_dumb_terminal_gets_lines() -> None:
 
 
 def test_a_simulation_without_events_says_how_far_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaos.commands.live.SILENT_S", 0.01)
+    monkeypatch.setattr("chaos.commands.following.live.SILENT_S", 0.01)
     out = io.StringIO()
     with Display(prepare("az-power-off"), Console(file=out, width=120)) as display:
         display.take({"t": 49.0, "event": "phase", "phase": "quiesce", "state": "begin"})

@@ -5,7 +5,7 @@ import io
 import pytest
 from rich.console import Console
 
-from chaos.commands.ending import show_ending
+from chaos.commands.following.ending import show_ending
 from reports.conclude import conclude
 from reports.judge import gather
 from reports.render.opening import opening

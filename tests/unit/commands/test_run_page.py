@@ -11,7 +11,7 @@ import pytest
 
 from canaries.dashboard import server
 from chaos.cli import run as blackstart
-from chaos.commands.run_page import RunPage
+from chaos.commands.following.run_page import RunPage
 from tests.helpers.blackstart import wait_until
 
 SHORT = """
@@ -44,13 +44,13 @@ def servers(monkeypatch):
 
 @pytest.mark.long
 def test_a_server_runs_only_while_somebody_looks(tmp_path, monkeypatch, servers):
-    monkeypatch.setattr("chaos.commands.run_page.IDLE_S", 0.5)
+    monkeypatch.setattr("chaos.commands.following.run_page.IDLE_S", 0.5)
     with RunPage(0, "").served() as page:
         page.show(tmp_path)
         assert not servers
         state = page.url.replace("/?", "/state.json?")
         assert json.loads(fetch(state))["run"] == tmp_path.name
-        wait_until(lambda: servers[0].should_exit)
+        wait_until(servers[0].lifespan.shutdown_event.is_set)
         assert json.loads(fetch(state))["run"] == tmp_path.name
         assert len(servers) == 2
     with pytest.raises(ConnectionRefusedError):

@@ -12,7 +12,7 @@ from rich.console import Console
 from chaos.cli import run as blackstart
 from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.drills.pages import hosted
-from chaos.commands.live import Display
+from chaos.commands.following.live import Display
 from chaos.commands.run import play
 from chaos.commands.show import time_text
 from chaos.engine.game import GameDay
@@ -56,7 +56,7 @@ def test_a_wrong_port_is_refused_before_the_copy_starts(tmp_path, monkeypatch, c
 
 @pytest.mark.parametrize("is_terminal", [False, True])
 def test_a_long_verification_is_not_silent(tmp_path, monkeypatch, is_terminal):
-    monkeypatch.setattr("chaos.commands.live.SILENT_S", 0.01)
+    monkeypatch.setattr("chaos.commands.following.live.SILENT_S", 0.01)
     out = io.StringIO()
     console = Console(file=out, width=120, force_terminal=is_terminal, _environ={"TERM": "xterm"})
     with Display(prepared_from(tmp_path, PLAYBOOK), console) as display:

@@ -18,6 +18,7 @@ canaries: {interval: 500ms, window: 3s}   # one in every zone; availability belo
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}   # in any four seconds, also while leaders are elected
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   zone_b: {select: az=b}

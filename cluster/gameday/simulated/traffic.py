@@ -201,7 +201,8 @@ class SimTraffic:
                 await asyncio.sleep(began + second + 1 - self._clock.boot_s())
                 window = zone.take_window()
                 window.offered = offered.until(second + 1)
-                arrivals.expire(second + 1)
+                if not self._stopping:  # what falls due after the load's end was not skipped for lack of a user
+                    arrivals.expire(second + 1)
                 window.skipped, skipped = arrivals.skipped - skipped, arrivals.skipped
                 line: Line = {"second": second, "boot": round(began + second, 3), **window.line()}
                 file.write(_to_json(line) + b"\n")

@@ -11,6 +11,7 @@ load: {profile: mixed, rate: 240, users: 90, floor: 150, keys: 1000}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.8", mode: continuous}
     - {name: served, query: availability, tolerance: ">= 0.9", mode: during}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:

@@ -12,6 +12,7 @@ canaries: {interval: 300ms, window: 2s, timeout: 400ms}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   everything: {select: all}
 safety:

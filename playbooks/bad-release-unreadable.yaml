@@ -12,6 +12,7 @@ canaries: {interval: 500ms, window: 3s, threshold: 0.5}   # its writes stall, bu
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   everything: {select: all}
 safety:

@@ -14,6 +14,7 @@ load: {profile: bank, rate: 50, users: 60, floor: 30, keys: 10}   # any write in
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.25", mode: continuous}   # a read of all accounts needs every leader
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   leader: {select: role=storage, mode: leader-of(load)}

@@ -11,6 +11,7 @@ load: {profile: mixed, rate: 150, users: 60, floor: 90, keys: 300}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   running: {select: "role=storage, az=a", mode: one}

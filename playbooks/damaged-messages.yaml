@@ -11,6 +11,7 @@ load: {profile: read-heavy, rate: 180, users: 60, floor: 90, keys: 40, item-byte
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.9", mode: continuous}
     - {name: served, query: availability, tolerance: ">= 0.99", mode: during}
 canaries: {window: 4s}
 targets:

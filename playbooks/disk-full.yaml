@@ -11,6 +11,7 @@ load: {profile: mixed, rate: 240, users: 90, floor: 150, keys: 500}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   leader: {select: role=storage, mode: leader-of(load)}

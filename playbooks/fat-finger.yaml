@@ -9,6 +9,9 @@ topology: small
 seed: 18
 load: {profile: mixed, rate: 100, users: 60, floor: 40, keys: 300, item-bytes: 300}
 canaries: {interval: 1s, window: 3s}
+steady-state-hypothesis:
+  probes:
+    - {name: serving, query: availability, tolerance: ">= 0.9", mode: continuous}
 safety:
   max-duration: 4m
 method:

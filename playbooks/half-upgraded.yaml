@@ -12,6 +12,7 @@ canaries: {interval: 500ms, window: 2s, timeout: 1s}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   everything: {select: all}
   zone-b: {select: az=b}

@@ -11,6 +11,7 @@ load: {profile: puts, rate: 40, users: 30, floor: 20, keys: 1500, item-bytes: 30
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.8", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   away: {select: "role=storage, az=b"}

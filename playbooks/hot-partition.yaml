@@ -18,6 +18,7 @@ load:
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.4", mode: continuous}   # throttled requests count as failed
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 method:
   - name: the tenant arrives

@@ -13,6 +13,7 @@ canaries: {window: 3s, threshold: 0.5}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   services: {select: role=identity}
   cold: {select: "role=router, az=b"}

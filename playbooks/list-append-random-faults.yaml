@@ -15,6 +15,7 @@ canaries: {threshold: 0.5}   # which routers go is up to the seed, but the regio
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.4", mode: continuous}   # a transaction needs the leaders of several partitions
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   anyone: {select: ["role=storage", "role=router"]}

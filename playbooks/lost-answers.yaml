@@ -13,6 +13,7 @@ canaries: {threshold: 0.95}   # canaries do not try again, so they see every los
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.9", mode: continuous}
     - {name: tried-again, query: availability, tolerance: ">= 0.97", mode: during}
 targets:
   routers: {select: role=router}

@@ -11,6 +11,7 @@ load: {profile: puts, rate: 5, users: 60, floor: 3, keys: 1200, item-bytes: 3000
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.8", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   victim: {select: node=storage-b1}

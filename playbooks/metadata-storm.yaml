@@ -13,6 +13,7 @@ load: {profile: mixed, rate: 120, users: 60, floor: 60, keys: 400, partitions: 8
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.8", mode: continuous}
     - {name: served, query: availability, tolerance: ">= 0.95", mode: during}
 targets:
   fleet: {select: role=memds}

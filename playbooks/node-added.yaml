@@ -11,6 +11,7 @@ load: {profile: mixed, rate: 60, users: 90, floor: 60, keys: 400, item-bytes: 20
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}   # throttled requests count as failed
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 method:
   - {name: writes surge, action: surge, at: 0s, for: 28s, with: {profile: puts, rate: 130}}

@@ -21,6 +21,7 @@ load:
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.3", mode: continuous}   # the neighbour's throttled requests count as failed
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 method:
   - {name: the neighbour bursts, action: surge, at: 1s, for: 15s, with: {table: noisy, profile: puts, rate: 200}}

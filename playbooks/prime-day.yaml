@@ -11,6 +11,7 @@ load: {profile: balanced, rate: 24, users: 90, floor: 24, keys: 600, item-bytes:
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.8", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 method:
   - {name: the sale begins, action: surge, at: 0s, for: 30s, with: {profile: balanced, rate: 216, ramp: 24s}}

@@ -13,6 +13,7 @@ canaries: {threshold: 0.5}   # which routers go is up to the seed, but the regio
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   machines: {select: ["az=a", "az=b", "az=c"]}

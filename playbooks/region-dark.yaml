@@ -12,6 +12,7 @@ canaries: {interval: 1s, window: 6s}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.9", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   first: {select: region=local-1}
   second: {select: region=local-2}

@@ -9,6 +9,9 @@ topology: small
 seed: 18
 load: {profile: list-append, rate: 50, users: 60, floor: 20, keys: 200, item-bytes: 4000, partitions: 3}
 canaries: {interval: 1s, window: 3s}
+steady-state-hypothesis:
+  probes:
+    - {name: serving, query: availability, tolerance: ">= 0.4", mode: continuous}   # a transaction needs the leaders of several partitions
 targets:
   zone_a: {select: az=a}
 safety:

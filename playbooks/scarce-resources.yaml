@@ -10,6 +10,7 @@ load: {profile: mixed, rate: 120, users: 60, floor: 70, keys: 300}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   store: {select: node=storage-b1}

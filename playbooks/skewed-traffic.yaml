@@ -18,6 +18,7 @@ load:
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.99", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.9", mode: continuous}
 targets:
   gac: {select: role=gac}
 safety:

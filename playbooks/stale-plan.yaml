@@ -11,6 +11,7 @@ canaries: {interval: 500ms, window: 3s}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.9", mode: continuous}
 targets:
   routers: {select: role=router}
 safety:

@@ -9,6 +9,9 @@ topology: small
 seed: 18
 load: {profile: streamed, rate: 120, users: 60, floor: 50, keys: 300, item-bytes: 300}
 canaries: {interval: 1s, window: 3s}
+steady-state-hypothesis:
+  probes:
+    - {name: serving, query: availability, tolerance: ">= 0.5", mode: continuous}
 targets:
   zone_b: {select: az=b}
   storage_c: {select: "role=storage,az=c"}

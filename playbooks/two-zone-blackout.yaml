@@ -11,6 +11,7 @@ canaries: {window: 5s}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
+    - {name: serving, query: availability, tolerance: ">= 0.02", mode: continuous}   # eventual reads never stop
     - {name: redundant, query: redundancy, tolerance: ">= 1", mode: edge}
 targets:
   two_zones: {select: [az=b, az=c]}

@@ -5,11 +5,15 @@ The id of a test begins with its runtime: ``-k embedded`` selects by that.
 """
 
 import json
+import re
 
 import pytest
 
 from chaos import cli
+from chaos.playbook.load import load
 from cluster.gameday.plants import catalogue
+from reports.render.opening import opening
+from reports.render.run import stored_run
 from tests.helpers.blackstart import REAL_RUNTIMES
 from tests.helpers.places import PLAYBOOKS, ROOT
 
@@ -39,7 +43,6 @@ PLAYED_ON = {
 """The other playbooks are simulated."""
 
 PLAYED_BY_OTHER_TESTS = {
-    "az-power-off": "tests/e2e/test_installed.py",
     "cold-router-fleet": "tests/sim/days/test_lesson_days.py",
     "damaged-messages": "tests/sim/days/test_lesson_days.py",
     "heal-under-load": "tests/sim/days/test_heal_under_load.py",
@@ -65,6 +68,19 @@ AGAIN_IN_NAMESPACES = (
     "two-zone-blackout",
 )
 """They are about the database's logic, and other playbooks show their faults on real nodes."""
+
+WITHOUT_A_FLOOR = ("cold-router-fleet", "region-power-off", "rising-load")
+"""On real nodes they may serve nothing for seconds, so a continuous probe that they pass could never fail."""
+UNJUDGED = r".* requests failed during the faults; no probe judged that\."
+ALLOWED = r".* requests failed during the faults; a probe allowed that\."
+STALLED = r"The slowest request took .*"
+RESERVED = {
+    **dict.fromkeys(WITHOUT_A_FLOOR, UNJUDGED),
+    # All users of a zone wait for answers at once.
+    **dict.fromkeys(("bank-under-partition", "one-way-cut", "two-zone-blackout"), STALLED),
+}
+EXCUSED = {"identity-and-keys-dark": "other-fault", "log-replica-heal": "earlier-fault", "region-dark": "clock-skew"}
+"""Their faults overlap, or their writes conflict, on purpose."""
 
 REAL_PLANTS = {"ack-before-fsync": "local", "ack-before-quorum": "docker", "swallow-errors": "docker"}
 """The first loses what a file system has not written yet. The others must reach a node's and a canary's container."""
@@ -137,9 +153,34 @@ def play(blackstart, playbook, *options):
     return process.returncode, json.loads(output)
 
 
+def unexpected_reservations(directory, playbook, runtime):
+    """What qualifies a pass in its report, without what is listed above for that playbook."""
+    expected = [ALLOWED, RESERVED.get(playbook, "")]
+    excuses = {EXCUSED.get(playbook)}
+    if runtime != "simulated":  # there the machine decides how long a request takes
+        expected.append(STALLED)
+        excuses |= {"busy-host", "earlier-fault", "other-fault"}
+    reservations = []
+    for fact in opening(stored_run(directory)).facts:
+        for statement in fact.statements if fact.tone else ():
+            text = statement.text
+            for pattern in expected:
+                text = re.sub(pattern, "", text).strip()
+            if text and excuses.isdisjoint(statement.labels):
+                reservations.append(f"{fact.title}: {text}")
+    return reservations
+
+
+@pytest.mark.parametrize("playbook", SHIPPED)
+def test_a_playbook_judges_the_requests_that_fail_during_its_faults(playbook):
+    probes = load(playbook)[0].steady_state_hypothesis.probes
+    is_judged = any((probe.query, probe.mode) == ("availability", "continuous") for probe in probes)
+    assert is_judged == (playbook not in WITHOUT_A_FLOOR)
+
+
 def test_the_tables_name_only_what_is_shipped():
     named = {*PLAYED_BY_OTHER_TESTS, *ON_BOTH_REAL_RUNTIMES, *AGAIN_IN_NAMESPACES}.union(*PLAYED_ON.values())
-    assert named <= set(SHIPPED)
+    assert {*named, *RESERVED, *EXCUSED} <= set(SHIPPED)
     assert set(REAL_PLANTS) <= {plant.name for plant in catalogue()}
     assert set(SIMULATED_BY_OTHER_TESTS) <= {plant.caught_by for plant in catalogue()}
 
@@ -149,6 +190,8 @@ def test_the_tables_name_only_what_is_shipped():
 def test_a_playbook_passes(blackstart, playbook):
     code, verdict = play(blackstart, f"playbooks/{playbook}.yaml")
     assert (code, verdict["verdict"]) == (0, "passed"), "\n".join(verdict["why"])
+    (stored,) = blackstart.home.glob("runs/*/verdict.json")
+    assert unexpected_reservations(stored.parent, playbook, blackstart.runtime) == []
 
 
 @pytest.mark.slow

@@ -192,7 +192,8 @@ STEPS = {
             "journeys",
             16,
             slow("-n 2 tests/e2e/journeys"),
-            "blackstart/locust.py chaos/systems/journeys.py loadgen/{journey,locust_recorder.py}",
+            "blackstart/locust.py canaries/through_http.py chaos/systems/journeys.py "
+            "loadgen/{journey,locust_recorder.py}",
         ),
         Step(
             "alerts",

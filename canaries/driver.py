@@ -50,6 +50,9 @@ class Round(NamedTuple):
     limit_s: float
 
 
+RoundsOf = Callable[[CanaryConfig, Recorder, threading.Event, ExitStack], list[Round]]
+
+
 def rounds_of(config: CanaryConfig, recorder: Recorder, stopping: threading.Event, closing: ExitStack) -> list[Round]:
     orders = msgspec.json.decode(Path(config.credentials_file).read_bytes(), type=ServiceOrders)
     endpoints = {endpoint.az: endpoint for endpoint in config.endpoints}
@@ -111,17 +114,20 @@ def tune_allocator() -> None:
     os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m canaries.driver")
+def config_from_arguments(program: str) -> CanaryConfig:
+    parser = argparse.ArgumentParser(prog=f"python -m {program}")
     parser.add_argument("--config", required=True, metavar="FILE", help="see canaries/config.py")
-    config = load(parser.parse_args().config)
+    return load(parser.parse_args().config)
+
+
+def serve(config: CanaryConfig, make_rounds: RoundsOf, stopping: threading.Event) -> int:
+    """Play a canary's rounds until SIGTERM or ``stopping``, and return the exit code of its process."""
     raise_open_files_limit()
-    recorder, stopping = Recorder(ProbeLog(config.record, config.keep_bytes)), threading.Event()
+    recorder = Recorder(ProbeLog(config.record, config.keep_bytes), config.az)
     stop_on_sigterm(stopping)
-    threading.Thread(target=heed, args=(config, stopping), daemon=True).start()
     try:
         with ExitStack() as closing:
-            rounds = rounds_of(config, recorder, stopping, closing)
+            rounds = make_rounds(config, recorder, stopping, closing)
             recorder.event("ready", pid=os.getpid(), az=config.az)
             play(rounds, stopping)
     except Exception:  # a canary whose probes leave no record must not go on
@@ -129,6 +135,12 @@ def main() -> int:
         return EXIT_FAILED
     recorder.event("finished", sent=recorder.sent, good=recorder.good, cpu_s=round(time.process_time(), 3))
     return EXIT_OK
+
+
+def main() -> int:
+    config, stopping = config_from_arguments("canaries.driver"), threading.Event()
+    threading.Thread(target=heed, args=(config, stopping), daemon=True).start()
+    return serve(config, rounds_of, stopping)
 
 
 if __name__ == "__main__":

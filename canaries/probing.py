@@ -64,10 +64,11 @@ def network_failures(limit_s: float) -> Iterator[None]:
 class Recorder:
     """Writes a canary's probes, conditions and events to its probe log. Thread-safe."""
 
-    def __init__(self, log: ProbeLog) -> None:
+    def __init__(self, log: ProbeLog, az: str = CANARY) -> None:
         self.sent = 0
         self.good = 0
         self._log = log
+        self._az = az
         self._lock = threading.Lock()
         self._conditions: dict[tuple[str, Kind], str] = {}
 
@@ -88,7 +89,7 @@ class Recorder:
 
     def _record(self, endpoint: Endpoint, began_s: float, fields: dict[str, Any]) -> None:
         took_ms = round((boot_s() - began_s) * 1000, 2)
-        place: dict[str, Any] = {"az": CANARY, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
+        place: dict[str, Any] = {"az": self._az, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
         probe = Probe(boot=round(began_s, 4), ms=took_ms, **place, **fields)
         with self._lock:
             self.sent += 1

@@ -19,10 +19,13 @@ from blackstart._shared.documents.problems import suggest
 from blackstart.errors import Deviation, InputError, PlatformError
 from blackstart.machine import Machine, MachineNode
 from blackstart.nodes import NodeRef
+from canaries.through_http import why_no_canary
+from chaos.engine.canary import RealCanaries
 from chaos.engine.system import Line, RunRecords
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
+from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.file import OwnLoad
 from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad
@@ -38,6 +41,7 @@ from loadgen.workloads.journey import Written
 from reports.checkers.application_writes import why_unproven
 from reports.phrases import distinct
 from reports.rehearsals import RESTORE_BACKUP
+from reports.rundir import RunDir
 from reports.rundir.history import SWEEP, read_history
 from reports.rundir.tail import Tail
 
@@ -131,10 +135,26 @@ class JourneyLoad(CustomLoad):
     def _command(self, own: OwnLoad) -> list[str]:
         return [*DRIVER, "load"] if self._files else super()._command(own)
 
+    def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
+        """They need what the journeys' setup has captured, so the proof comes first. Raises :class:`Deviation`."""
+        self._prove_once()
+        left_out = []
+        for source, (journey, _) in self._files.items():
+            if why := why_no_canary(journey, has_one_session=self._known.usual[source].has_one_session):
+                left_out.append(f"no canary plays {source}, because {why}")
+        if len(left_out) == len(self._files) and not self._orders.urls:
+            raise Deviation(f"{'; '.join(left_out)}: give the target file's load 'urls' for the canaries to request")
+        for text in left_out:
+            self._emit("note", text=text)
+        return super().canaries(spec, run)
+
     def start(self) -> None:
-        if self._files:
-            self._prove(self._check)
+        self._prove_once()
         super().start()
+
+    def _prove_once(self) -> None:
+        if self._files and not self._known.usual:
+            self._prove(self._check)
 
     def _prove(self, check: Callable[[], None], again: Sequence[str] = ()) -> None:
         """Set up and try all journeys, or some ``again``. Raises :class:`Deviation`."""

@@ -122,6 +122,16 @@ def _check_http(own: OwnLoad, spec: LoadSpec, nodes: Sequence[NodeRef]) -> None:
         raise InputError(f"load.users is {spec.users}; the limit for journeys is {USERS_MAX}")
 
 
+def _load_zones(machine: Machine) -> tuple[str, ...]:
+    """Where the load's drivers run. The controller's machine has no name."""
+    return tuple(machine.client_zones() if isinstance(machine, Clients) else ()) or ("",)
+
+
+def canary_zones(machine: Machine) -> list[str]:
+    """Where a game day's canaries run: one beside each driver of the load."""
+    return [zone or CANARY for zone in _load_zones(machine)]
+
+
 class CustomLoad:
     """Runs the user's client, locustfile or URLs as a game day's load. Without ``own``, probes alone judge."""
 
@@ -145,7 +155,7 @@ class CustomLoad:
         self._staged = ExitStack()
         self._client = own.client_from(self._beside) if own else ""
         self._locustfiles = [RECORDER, self._beside / own.locustfile] if own and own.locustfile else []
-        zones = tuple(cluster.client_zones() if isinstance(cluster, Clients) else ()) or ("",)
+        zones = _load_zones(cluster)
         if any(zones):
             self._stage_code()
         self._directory = records.run.load.resolve()
@@ -235,12 +245,19 @@ class CustomLoad:
         return {PASSWORD_VARIABLE: self._password}
 
     def canaries(self, spec: CanarySpec, run: RunDir) -> RealCanaries:
-        """Create a canary beside each driver, which probes the load's nodes through the user's client."""
-        endpoints = [Endpoint(self._cluster.nodes[name].az, name) for name in self._names]
+        """Create a canary beside each driver, which probes the load's nodes through its client, or else its routes."""
+        zones = canary_zones(self._cluster)
+        if self._client:
+            program = "canaries.through_client"
+            endpoints = [Endpoint(self._cluster.nodes[name].az, name) for name in self._names]
+        else:
+            # Which node answers an HTTP request is not known, so a zone's alarm is about the clients in that zone.
+            program = "canaries.through_http"
+            endpoints = [Endpoint(zone, zone) for zone in zones]
         fleet = CanaryFleet(
-            run.canaries.resolve(), run.path, [zone or CANARY for zone in self._orders.zones], endpoints,
+            run.canaries.resolve(), run.path, zones, endpoints,
             Credentials("", "", ""), table=TABLE, interval_s=spec.interval, timeout_s=spec.timeout,
-            window_s=spec.window, apart=True, program="canaries.through_client",
+            window_s=spec.window, apart=True, program=program,
         )  # fmt: skip
         return RealCanaries(fleet, self._with_orders, spec, self._emit)
 

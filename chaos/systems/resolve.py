@@ -40,7 +40,7 @@ from chaos.systems.alerts import check_alerts
 from chaos.systems.discovery import discover
 from chaos.systems.health import groups_of
 from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
-from chaos.systems.load import check_load
+from chaos.systems.load import canary_zones, check_load
 from chaos.systems.moments import observable, why_unobservable
 from chaos.systems.promises import promises_of
 from loadgen.urls import RATE_MAX
@@ -153,12 +153,15 @@ def prepare_external(
         groups = resolved.fault_space.groups
         refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
         unwatchable = check_alerts(playbook, resolved.targets, machine)
+        alarm_zones = canary_zones(machine)
     finally:
         release(machine)
     promises = promises_of(resolved.targets, nodes)
     if resolved.targets.load is not None:
         check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
-        check_alarms(playbook, sorted({node.az for node in select(resolved.targets.load.select, nodes)}))
+        if resolved.targets.load.client:
+            alarm_zones = sorted({node.az for node in select(resolved.targets.load.select, nodes)})
+        check_alarms(playbook, alarm_zones)
     return replace(prepared, promises=promises, on_copy=on_copy, unworkable=prepared.unworkable + unwatchable)
 
 
@@ -185,6 +188,15 @@ def wants_canaries(playbook: Playbook) -> bool:
     return playbook.canaries.enabled and bool(playbook.canaries.model_fields_set or alarms_of(playbook))
 
 
+def _why_no_canaries(targets: file.TargetFile) -> str:
+    if targets.load is None or targets.load.locustfile:
+        return "they need a client, a journey or URLs: give the target file such a 'load'"
+    read_only = any(role.read_only for role in targets.roles.values())
+    if targets.load.client and (read_only or targets.workload != DEFAULT):
+        return "they write a register through every node, which this target file rules out; use a probe"
+    return ""
+
+
 def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
     """An error for each expectation that would pass untested, for lack of evidence."""
     verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
@@ -192,16 +204,10 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         yield f"verify.{name}: only Blackstart's own database shows that"
     promised = playbook.expect.model_dump(exclude={"alarms", "quiet", "response"}, exclude_defaults=True, by_alias=True)
     recovery = promised.pop("recovery", {})
-    through_client = {
-        "expect.recovery.writes": recovery.pop("writes", None) is not None,
-        "canaries": wants_canaries(playbook),
-    }
-    for name, wanted in through_client.items():
-        if wanted and not (targets.load and targets.load.client):
-            yield f"{name}: needs a client: give the target file 'load: {{client: FILE.py:CLASS}}'"
-    read_only = any(role.read_only for role in targets.roles.values())
-    if wants_canaries(playbook) and (read_only or targets.workload != DEFAULT):
-        yield "canaries: they write a register through every node, which this target file rules out; use a probe"
+    if recovery.pop("writes", None) is not None and not (targets.load and targets.load.client):
+        yield "expect.recovery.writes: needs a client: give the target file 'load: {client: FILE.py:CLASS}'"
+    if wants_canaries(playbook) and (why := _why_no_canaries(targets)):
+        yield f"canaries: {why}"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
         yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
     for number, action in enumerate(playbook.method):

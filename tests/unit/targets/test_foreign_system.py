@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -24,6 +26,9 @@ from chaos.playbook.questions import Question
 from chaos.systems import locks, resolve, system
 from chaos.systems.file import TargetRole
 from chaos.systems.health import TargetHealth
+from reports.rundir import read_probes
+from tests.helpers.blackstart import wait_until
+from tests.helpers.servers.shop import API, PASSWORD, UPDATE, Shop
 
 LOCUSTFILE = """
 from locust import HttpUser, constant, task
@@ -225,6 +230,65 @@ def test_an_alarm_of_a_zone_that_no_canary_tries_is_refused(play: Any) -> None:
     Path("store.py").write_text(FORGETFUL)
     code, said = play("load: {client: store.py:Store}", more="expect: {quiet: [cfa-zone-eu-1]}")
     assert (code, "there is no zone eu-1" in said) == (2, True), said
+
+
+@pytest.fixture
+def shop(monkeypatch: pytest.MonkeyPatch) -> Iterator[Shop]:
+    monkeypatch.setenv("PASSWORD", PASSWORD)
+    with Shop() as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_journey", [True, False])
+def test_the_journey_and_the_urls_are_canaries_and_raise_the_alarms(
+    play: Any, shop: Shop, monkeypatch: pytest.MonkeyPatch, has_journey: bool
+) -> None:
+    def outage(day: game.GameDay) -> None:
+        firing = day.parts.canaries.firing
+        wait_until(lambda: len(read_probes(day.run.canaries)[0]) >= 10)
+        assert not firing()
+        shop.status = 503
+        wait_until(lambda: len(firing()) == 2)
+        shop.status = 0
+        wait_until(lambda: not firing())
+
+    monkeypatch.setattr(game.GameDay, "_method", outage)
+    Path("orders.yaml").write_text(API)
+    journey = f"journey: [orders.yaml], host: '{shop.url}', signed-in: [/api/latest], " if has_journey else ""
+    _, said = play(f"load: {{{journey}urls: ['{shop.url}/start']}}", more="canaries: {interval: 100ms, window: 500ms}")
+    (run,) = Path("runs").glob("*/verdict.json")
+    verdict = json.loads(run.read_text())
+    assert verdict["verdict"] == "passed", said
+    assert {alarm["name"] for alarm in verdict["alarms"]} == {"cfa-availability", "cfa-zone-here"}
+    assert [check["result"] for check in verdict["checks"] if check["name"] == "alarms"] == ["ok"]
+    routes = {"GET /start"}
+    if has_journey:
+        routes |= {"POST /api/orders", "GET /api/orders/{id}", "GET /api/latest"}
+    assert {probe.endpoint for probe in read_probes(run.with_name("canaries"))[0] if probe.good} == routes
+    assert not shop.orders
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("journey", "has_one_session"), [(UPDATE, False), (API, True)], ids=["update", "one-session"])
+def test_canaries_do_not_play_a_journey_with_which_they_would_disturb_the_load(
+    play: Any, shop: Shop, journey: str, has_one_session: bool
+) -> None:
+    shop.has_one_session = has_one_session
+    Path("orders.yaml").write_text(journey)
+    code, said = play(f"load: {{journey: [orders.yaml], host: '{shop.url}'}}", more="canaries: {enabled: true}")
+    assert (code, "no canary plays orders.yaml" in said) == (3, True), said
+
+
+@pytest.mark.parametrize(
+    ("load", "said"),
+    [("{locustfile: visit.py}", "need a client, a journey or URLs"), ("{urls: ['http://localhost/']}", "no zone a")],
+)
+def test_an_alarm_that_no_canary_could_raise_is_refused(play: Any, load: str, said: str) -> None:
+    code, text = play(f"load: {load}", more="expect: {quiet: [cfa-zone-a]}")
+    assert (code, said in text) == (2, True), text
 
 
 LATE = """

@@ -77,7 +77,7 @@ soak: venv ## explore SEEDS simulated game days and their mutants on all cores, 
 pin-format: venv ## write down what nodes decode at the newest format, while that is not released
 	$(BIN)/python -m cluster.sim.releases.describe
 
-docs: venv ## regenerate the pages of docs/reference/ that come from the schemas and the commands
+docs: venv ## regenerate the pages of docs/reference/ that come from the schemas, the commands and the playbooks
 	$(BIN)/python -m docs.generate_reference
 
 lint: venv ## style, types, import arrows

@@ -1,4 +1,4 @@
-"""Generate pages of ``docs/reference/`` from the file schemas and the command line. Run it with ``make docs``."""
+"""Generate pages of ``docs/reference/`` from the file schemas, the commands and the playbooks: ``make docs``."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from chaos.cli import load_command
 from chaos.commands import registry
 from chaos.commands.schema import SchemaKind, field_tables
 from chaos.playbook import reference
+from chaos.playbook.catalogue import catalogue
 from chaos.systems.file import KIND as TARGETS
 
 DIRECTORY = Path(__file__).resolve().parent / "reference"
@@ -36,6 +37,7 @@ def pages() -> dict[str, str]:
     legend = ["`...` marks an argument or option that can be repeated. See also the [exit codes](exit-codes.md)."]
     result = {"commands.md": page("Commands", [legend, contents, *commands])}
     result["excuses.md"] = page("Excuses", excuse_blocks())
+    result["catalogue.md"] = page("Catalogue of playbooks", catalogue_blocks())
     for kind, title, guide, blocks in formats:
         introduction = [
             f"See [the manual](../../{guide}) for examples. `blackstart schema {kind}` prints the JSON Schema;",
@@ -58,6 +60,25 @@ def excuse_blocks() -> list[list[str]]:
     ]
     rows = [f"| `{excuse.id}` | {excuse.covers} | {excuse.limit} |" for excuse in Excuse]
     return [introduction, ["| Excuse | Rule | Not covered |", "| --- | --- | --- |", *rows]]
+
+
+def catalogue_blocks() -> list[list[str]]:
+    introduction = [
+        "These playbooks come with Blackstart, and play on [its database](../database/first-game-day.md).",
+        "`blackstart run NAME` plays one, `blackstart plan NAME` says what it would do, and `blackstart run` prints",
+        "this list. Most of them also play without Docker, with `--runtime simulated`.",
+    ]
+    suggestion = [
+        "After your first game day, play `random-power-off`, in which a scheduler powers off random nodes,",
+        "then `rack-power-off`, and then `bit-rot`, in which the scrub has to find corrupted disks.",
+        "They strike a cluster like this one:",
+    ]
+    picture = ["![A cluster of three zones with two racks each](../images/cluster.svg)"]
+    tables = {}
+    for theme, entries in catalogue().items():
+        rows = [f"| [`{name}`](../../playbooks/{name}.yaml) | {title} |" for name, title in entries]
+        tables[theme] = ["| Playbook | What happens |", "| --- | --- |", *rows]
+    return [introduction, suggestion, picture, *titled(tables)]
 
 
 def titled(tables: dict[str, list[str]]) -> Iterator[list[str]]:

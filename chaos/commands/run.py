@@ -23,6 +23,7 @@ from chaos.commands.following.live import Display, page_line
 from chaos.commands.following.run_page import NAME as LIVE_PAGE
 from chaos.commands.following.run_page import RunPage
 from chaos.commands.operating.accept import AcceptOption
+from chaos.commands.operating.catalogue import require_playbook
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
@@ -51,7 +52,12 @@ app = typer.Typer(add_completion=False)
 
 PlaybookArgument = Annotated[
     str,
-    typer.Argument(help="A playbook file, the name of one that comes with Blackstart, or what explore has saved."),
+    typer.Argument(
+        help="A playbook file, the name of one that comes with Blackstart, or what explore has saved. "
+        "Leave it out for the catalogue.",
+        callback=require_playbook,
+        show_default=False,
+    ),
 ]
 DryOption = Annotated[bool, typer.Option("--dry", help="Print the plan and stop; only a private copy is started.")]
 PortOption = Annotated[
@@ -72,7 +78,7 @@ RepeatOption = Annotated[
 
 @app.command()
 def run(
-    playbook: PlaybookArgument,
+    playbook: PlaybookArgument = "",
     runtime: Annotated[str | None, typer.Option(help="docker, local, kubernetes, embedded or simulated.")] = None,
     cluster: RunningOption = None,
     targets: TargetsOption = None,

@@ -173,15 +173,18 @@ def _probes_held(results: Sequence[str]) -> str:
     return f"the {noun} {shortened(list(names))} held {listed(when)} the faults"
 
 
-def unjudged(verdict: Verdict, plan: Plan) -> list[str]:
-    """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty."""
+def unjudged(verdict: Verdict, plan: Plan, *, with_allowed: bool = True) -> list[str]:
+    """Caveats for a passed run: unchecked data, and failed or stalled requests. May be empty.
+
+    ``with_allowed`` includes the failed requests that a continuous probe has judged.
+    """
     sentences = [] if _of_data(verdict) else ["No data was checked."]
     sentences += _unnoticed(verdict)
     if verdict.incident is not None:  # whose impact is stated
         return sentences
     share = verdict.availability.during_faults
     modes = plan.extra.get("availability_probes", ())
-    if share is not None and share < 1:
+    if share is not None and share < 1 and (with_allowed or "continuous" not in modes):
         judged = next((words for mode, words in _JUDGED.items() if mode in modes), "no probe judged that")
         sentences.append(f"{_failed_requests(verdict, share)} failed during the faults; {judged}.")
     # Requests that wait for the end of an outage all succeed, and keep others from being sent.

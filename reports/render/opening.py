@@ -146,7 +146,7 @@ def _other_results(verdict: Verdict, headline: str) -> Iterator[Fact]:
 def _unjudged(run: ReportedRun) -> Iterator[Fact]:
     if run.verdict.verdict != "passed":
         return
-    if sentences := wording.unjudged(run.verdict, run.plan):
+    if sentences := wording.unjudged(run.verdict, run.plan, with_allowed=False):
         yield Fact("Not judged", [Statement(" ".join(sentences))], "unknown")
 
 

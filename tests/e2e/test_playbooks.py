@@ -72,7 +72,6 @@ AGAIN_IN_NAMESPACES = (
 WITHOUT_A_FLOOR = ("cold-router-fleet", "region-power-off", "rising-load")
 """On real nodes they may serve nothing for seconds, so a continuous probe that they pass could never fail."""
 UNJUDGED = r".* requests failed during the faults; no probe judged that\."
-ALLOWED = r".* requests failed during the faults; a probe allowed that\."
 STALLED = r"The slowest request took .*"
 RESERVED = {
     **dict.fromkeys(WITHOUT_A_FLOOR, UNJUDGED),
@@ -155,7 +154,7 @@ def play(blackstart, playbook, *options):
 
 def unexpected_reservations(directory, playbook, runtime):
     """What qualifies a pass in its report, without what is listed above for that playbook."""
-    expected = [ALLOWED, RESERVED.get(playbook, "")]
+    expected = [RESERVED.get(playbook, "")]
     excuses = {EXCUSED.get(playbook)}
     if runtime != "simulated":  # there the machine decides how long a request takes
         expected.append(STALLED)

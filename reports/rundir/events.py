@@ -25,7 +25,7 @@ heat       count (of all partitions), hottest: [{group, table, start, end, reads
 drained    nodes: all that are drained now
 leader     group, node (new leader or null), previous (node or null)
 node       node, state: up | down | ready | ..., and detail
-load       az, second and the fields of a line of ``load/<az>.jsonl``
+load       az, second and the fields of a line of ``load/<az>.jsonl``; source, for a worker of Locust
 probe      name, query, value, ok: bool, mode: edge | continuous | during, when: before | during | after,
            no_data: true where there was nothing to measure
 canaries   state: begin | end; at the begin what alarms are judged by: begin_boot, window_s, grace_s, threshold, zones,

@@ -58,6 +58,7 @@ def begin(blackstart, source, fault=POWER_OFF, select="node=router-b", **load):
         "load": {"locustfile": "mine.py", "locust-users": 6, "rate": 20, "keys": 20, **load},
         "targets": {"routers": {"select": select}},
         "method": [{**fault, "targets": "routers"}],
+        "canaries": {"window": "3s"},
         "report": {"before": "2s", "after": "2s"},
     }
     (blackstart.home / "day.yaml").write_text(json.dumps(playbook))
@@ -145,7 +146,7 @@ def test_a_request_that_hangs_counts_as_failed(blackstart):
         self.db.scan(TableName="load", Limit=1)
         self.report("look")
 """
-    slow = {"what": "slow", "operations": ["Scan"], "lag": "50s"}
+    slow = {"what": "slow", "operations": ["Scan"], "lag": "25s"}
     fault = {"action": "api-fault", "for": "12s", "with": slow}
     verdict_of(blackstart, begin(blackstart, PREAMBLE + listing, fault, "role=router"))
     failed = [it for it in read_history(run_of(blackstart).history)[0] if it.op == "request" and it.outcome != "ok"]

@@ -22,7 +22,7 @@ SHIPPED = sorted(path.stem for path in PLAYBOOKS.glob("*.yaml"))
 
 PLAYED_ON = {
     # They reach into Docker's bridge, its volumes, and the images of the archive and the load.
-    "docker": ("leader-partition", "bit-rot", "archive-outage", "fat-finger"),
+    "docker": ("first-game-day", "leader-partition", "bit-rot", "archive-outage", "fat-finger"),
     # Each shows something of the kernel or of real disks.
     "local": (
         "bit-rot-in-the-log",
@@ -57,7 +57,7 @@ PLAYED_BY_OTHER_TESTS = {
 NEED_A_KERNEL = ("broken-connections", "scarce-resources", "rising-load")
 """They cannot be played in one process."""
 NEEDS_A_QUIET_MACHINE = "rising-load"
-ON_BOTH_REAL_RUNTIMES = ("az-power-off", "leader-partition", "region-power-off", *NEED_A_KERNEL)
+ON_BOTH_REAL_RUNTIMES = ("az-power-off", "first-game-day", "leader-partition", "region-power-off", *NEED_A_KERNEL)
 AGAIN_IN_NAMESPACES = (
     "bank-under-partition",
     "hot-partition",

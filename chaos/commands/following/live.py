@@ -60,7 +60,7 @@ class ScreenState:
         self.t = max(self.t, float(event.get("t", 0.0)))
         kind = event["event"]
         if kind == "load":
-            self.zones.setdefault(str(event["az"]), deque(maxlen=WIDTH)).append(event)
+            self.zones.setdefault(str(event.get("source", event["az"])), deque(maxlen=WIDTH)).append(event)
             return None
         line = self.line(kind, event)
         # The panel has a line of its own for redundancy, which would push all else out of the recent events.

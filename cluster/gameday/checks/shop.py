@@ -160,15 +160,18 @@ ORDERS_CHECK = Check(
     meaning="An order that was not confirmed is there whole or not at all.",
     failure="the shop's orders and payments do not match its checkouts",
     proof="every confirmed order is there with its payment",
+    validates="checkout",
 )
 STOCK_CHECK = Check(
     partial(check_run, STOCK),
     title="Stock plus sales is constant",
     failure="the shop's stock does not match its sales",
+    validates="stock item",
 )
 RETRIES_CHECK = Check(
     partial(check_run, RETRIES),
     title="A retried transaction applies once",
     meaning="The SDK repeats a checkout with the same client token. A plain update has none, and may apply twice.",
     failure="retried checkouts were applied twice",
+    validates="retried transaction",
 )

@@ -157,7 +157,7 @@ class LocustProcesses:
         while not self._stopping.wait(2 * LOOK_S):
             for zone, statistics in tails.items():
                 for text in statistics.lines():
-                    line = json.loads(text) | {"source": f"locust-{zone}"}
+                    line = json.loads(text) | {"source": f"Locust {zone}"}
                     self._lines[zone].append(line)
                     self._emit("load", **{key: value for key, value in line.items() if key not in DETAILS})
         for statistics in tails.values():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from canaries.dashboard.state import PageState, ShownFault
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     clock,
     kind_of,
@@ -13,6 +13,7 @@ from canaries.dashboard.words import (
 )
 from reports import wording
 from reports.phrases import action_state, span
+from reports.render.picture.state import ShownFault
 from reports.rundir import UNSEEN, PlannedFault
 from reports.rundir.events import PHASES
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from canaries.dashboard.state import Firing, PageState
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     each_of,
     moment_of,
@@ -12,6 +12,7 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from reports.phrases import listed, span
+from reports.render.picture.state import Firing
 
 ROWS_MAX = 200
 

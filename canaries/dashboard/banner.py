@@ -11,7 +11,7 @@ from canaries.dashboard.endpoints import EndpointsView
 from canaries.dashboard.own_system import DELAY_S, LATELY_S, route_cards
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.seconds import percentile_of
-from canaries.dashboard.state import AlarmState, PageState, ShownFault
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     PATIENCE_S,
     FileSigns,
@@ -28,6 +28,7 @@ from canaries.dashboard.zones import ailing
 from reports.alerts.usual import SLOW_SHARE, SUFFERERS_MIN
 from reports.metrics import SLOW_S
 from reports.phrases import ago, agreeing, counted, latency, named, shortened
+from reports.render.picture.state import AlarmState, ShownFault
 
 SUFFERS: Final = {
     "power-off": "has no power",

@@ -10,12 +10,13 @@ from typing import Any, Final
 from canaries.alarms.evaluation import REGIONAL
 from canaries.alarms.watchdog import MISSED
 from canaries.dashboard.recent import Lately
-from canaries.dashboard.state import AlarmState, PageState
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import local_time, milliseconds, shown, tone_of, zones_of
 from canaries.dashboard.zones import certificate
 from canaries.history.catalog import Entry
 from reports.metrics import percentile
 from reports.phrases import ago
+from reports.render.picture.state import AlarmState
 
 TONES: Final = ("bad", "warn", "none", "quiet", "good")
 TOPICS: Final = {

@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from canaries.alarms.availability import Timed
 from loadgen.stats import percentile_ms
 from reports.metrics import percentile
+from reports.render.picture.recent import CanarySecond
 
 
 @dataclass(slots=True)
-class ProbeSecond:
+class ProbeSecond(CanarySecond):
     """The dashboard's statistics of one second of a run: probes by (canary, endpoint's zone), and all zones' load."""
 
-    probes: dict[tuple[str, str], list[int]] = field(default_factory=dict)
     sent: int = 0
     good: int = 0
     failed: int = 0
@@ -25,8 +25,6 @@ class ProbeSecond:
     """How long the load waited for answers, in the buckets of :mod:`loadgen.stats`; all zones."""
     zones: dict[str, list[int]] = field(default_factory=dict)
     """Zone of the clients: [answered or not, answered as it should be]."""
-    probe_ms: dict[str, list[float]] = field(default_factory=dict)
-    """How long the canaries waited for right answers, by the endpoint's zone."""
     operations: dict[str, Timed] = field(default_factory=dict)
     steps: dict[tuple[str, str], Timed] = field(default_factory=dict)
     """By endpoint and operation, of the services that have several."""

@@ -25,97 +25,18 @@ from canaries.trouble import Trouble
 from loadgen.stats import bucket_of
 from reports.drill.secrecy import is_drill
 from reports.drill.timeline import MeasuredRows, Row
-from reports.phrases import action_state, distinct
-from reports.rundir import NodeInfo, Plan, Probe, Verdict
+from reports.phrases import action_state
+from reports.render.picture.state import HISTORY_S, MALFORMED, SystemState, sane
+from reports.rundir import Probe, Verdict
 from reports.rundir.history import REQUEST
 
-HISTORY_S: Final = 900
-"""Seconds of availability and load that are kept."""
-FIRINGS_MAX: Final = 100
 PHASES_MAX: Final = 30
 LOG_MAX: Final = 40
 ROWS_MAX: Final = 1000
-FAULTS_MAX: Final = 200
-MOMENT_MAX: Final = 1e10
 BUCKET_MAX: Final = 400
 """The bucket of a latency of centuries."""
-DARK: Final = "power-off"
 CONDITIONAL: Final = ("cput", "update")
 """Operations that may rightly fail by their condition: a line of load statistics cannot tell that from a refusal."""
-OVER: Final = ("healed", "refused", "failed")
-UNRATED: Final = {
-    "data-": ("data", "critical"),
-    "certificate-expires-": ("certificate", "warning"),
-    "write-limit-": ("monitor", "warning"),
-    "blackstart-": ("monitor", "critical"),
-}
-"""The topic and severity of alarms by the beginning of their names: earlier releases logged neither."""
-
-
-@dataclass(slots=True)
-class ShownFault:
-    """One injected or planned fault as the dashboard shows it, built from the run's events."""
-
-    name: str
-    kind: str
-    targets: list[str] = field(default_factory=list)
-    state: str = "planned"
-    effect: str = ""
-    """``confirmed``, ``not-confirmed`` or ``mismatch``, once somebody looked."""
-    detail: str = ""
-    injected_s: float | None = None
-    healed_s: float | None = None
-
-    @property
-    def active(self) -> bool:
-        return self.injected_s is not None and self.state not in OVER
-
-
-@dataclass(slots=True)
-class AlarmState:
-    """One alarm: whether it is on, and since when."""
-
-    name: str
-    az: str | None
-    on: bool = False
-    since_s: float | None = None
-    shares: tuple[float | None, ...] = ()
-    why: str = ""
-    since_wall: float = 0.0
-    """Unlike ``since_s``, it is also right for an alarm that fired before a reboot."""
-    topic: str = "availability"
-    severity: str = "critical"
-    held: bool = False
-    """Whether maintenance or a silence kept it from paging."""
-
-    def rate(self, event: Mapping[str, Any]) -> None:
-        """Take from an event what the alarm is about, and how urgent it is."""
-        for prefix, rating in UNRATED.items():
-            if self.name.startswith(prefix):
-                self.topic, self.severity = rating
-        self.topic = str(event.get("topic") or self.topic)
-        self.severity = str(event.get("severity") or self.severity)
-        self.held = bool(event.get("held"))
-
-
-@dataclass(slots=True)
-class Firing:
-    """One firing of an alarm: when it fired and when it cleared."""
-
-    name: str
-    fired_s: float
-    cleared_s: float | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class ShownDeployment:
-    """The latest state of a release's deployment to the nodes, as the dashboard shows it. ``runs``: release by node."""
-
-    state: str = ""
-    text: str = ""
-    release: str = ""
-    runs: Mapping[str, str] = field(default_factory=dict)
-    restarting: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)
@@ -131,7 +52,7 @@ class WatchedServices:
 
 
 @dataclass(eq=False, repr=False)
-class PageState:
+class PageState(SystemState):
     """The dashboard's state, accumulated from a run's events, probes and load. ``t`` is seconds since it began."""
 
     name: str
@@ -142,13 +63,11 @@ class PageState:
     _measured_rows: MeasuredRows = field(default_factory=MeasuredRows)
     incident: str = ""
     """A drill's last step: ``harm``, ``mitigated`` or ``expired``."""
-    plan: Plan | None = None
     catalog: Catalog = field(default_factory=Catalog)
     verdict: Verdict | None = None
     cluster: str = ""
     again: str = ""
     """The command that starts the same canaries."""
-    deployed: ShownDeployment = field(default_factory=ShownDeployment)
     trouble: Trouble = field(default_factory=Trouble)
     t: float = 0.0
     """The latest timestamp in any input."""
@@ -158,10 +77,6 @@ class PageState:
     phases_begun: dict[str, float] = field(default_factory=dict)
     ended: str = ""
     reason: str = ""
-    faults: dict[str, ShownFault] = field(default_factory=dict)
-    _names: dict[str, str] = field(default_factory=dict)
-    """Unique display name by event name: successive faults may share a name."""
-    alarms: dict[str, AlarmState] = field(default_factory=dict)
     own_alarms: dict[str, str | None] = field(default_factory=dict)
     """Zone of each custom alarm; empty if the default alarms are used."""
     refusal_alarms: dict[str, str | None] = field(default_factory=dict)
@@ -173,32 +88,15 @@ class PageState:
     never_firing: list[str] = field(default_factory=list)
     read_only: list[str] = field(default_factory=list)
     """Endpoints at which they are not allowed to write."""
-    firings: deque[Firing] = field(default_factory=lambda: deque(maxlen=FIRINGS_MAX))
     unreached: dict[str, str] = field(default_factory=dict)
     """Receivers whose last notification failed, and why."""
-    canaries_ended: bool = False
-    first_up: set[str] = field(default_factory=set)
-    """Nodes first reported as up. Their peers are polled too, so an unreported peer is down."""
-    up: dict[str, bool] = field(default_factory=dict)
-    """Nodes that are asked for their status: whether they answered the last time."""
     troubles: dict[str, str] = field(default_factory=dict)
-    """What each of them last said of its health."""
-    added: dict[str, NodeInfo] = field(default_factory=dict)
-    died: dict[str, str] = field(default_factory=dict)
-    """Nodes that exited unexpectedly, and their last output."""
-    leaders: dict[str, str | None] = field(default_factory=dict)
-    redundancy: list[tuple[float, int, int]] = field(default_factory=list)
-    """When it changed: time, groups, groups below."""
-    drained: list[str] = field(default_factory=list)
+    """What each node that is asked for its status last said of its health."""
     partitions: dict[str, Any] | None = None
     elections: deque[float] = field(default_factory=lambda: deque(maxlen=400))
     seconds: dict[int, ProbeSecond] = field(default_factory=dict)
     urls: dict[str, str] = field(default_factory=dict)
-    """By the endpoint's zone, as are the next two."""
-    answered_s: dict[str, float] = field(default_factory=dict)
-    """When it last gave any answer, be it an error."""
-    errors: dict[str, tuple[float, str]] = field(default_factory=dict)
-    """When a probe last failed, and how."""
+    """By the endpoint's zone."""
     last_probes: dict[str, tuple[float, Probe]] = field(default_factory=dict)  # with the time at which each was sent
     log: deque[tuple[float, str, str]] = field(default_factory=lambda: deque(maxlen=LOG_MAX))
     probes: int = 0
@@ -209,8 +107,6 @@ class PageState:
     readings: list[SourceReading] = field(default_factory=list)
     read_wall: float = 0.0
     """When budgets and readings were read, in Unix seconds."""
-    window_s: float = 0.0
-    """Over which the canaries' alarms count; 0 where nobody said."""
     windows_boot_s: float = 0.0
     grace_s: float = 0.0
     """When the first window began, and how long after its end a window is judged."""
@@ -222,6 +118,7 @@ class PageState:
         """Update the state from one event of ``events.jsonl``; count a malformed one as unreadable."""
         try:
             t = sane(event["t"])
+            self.apply(t, event)
             handler = _HANDLERS.get(str(event["event"]))
             if handler is not None:
                 handler(self, t, event)
@@ -230,34 +127,26 @@ class PageState:
             self.t = max(self.t, t)
             if event.get("wall") is not None:
                 self.zero_wall = sane(event["wall"]) - t
-        except (KeyError, TypeError, ValueError, AttributeError):
+        except MALFORMED:
             self.unreadable += 1
 
     def take_probe(self, probe: Probe, start_boot_s: float) -> None:
         """Add one probe from ``canaries/<az>.jsonl`` to the per-second counts, latencies and last errors."""
         t = probe.boot - start_boot_s
-        # A refusal may cost no budget, yet it is no right answer: canaries with expired keys must not look green.
         right = probe.outcome == "ok"
         second = self._second(t)
-        count = second.probes.setdefault((probe.az, probe.endpoint_az), [0, 0])
-        count[0] += 1
-        count[1] += right
+        second.count(probe)
+        self.take_answer(t, probe)
         az, operation = probe.endpoint_az, second.operations.setdefault(probe.op, Timed())
         operation.sent += 1
         if right:
             operation.times_ms.append(probe.ms)
-            second.probe_ms.setdefault(az, []).append(probe.ms)
-        else:
-            error = (t, (probe.error or probe.outcome)[:80])
-            self.errors[az] = max(error, self.errors.get(az, error))
         if len(self.services.steps.get(az, ())) > 1:
             step = second.steps.setdefault((az, probe.op), Timed())
             step.sent += 1
             step.times_ms += [probe.ms] if right else []
         if isinstance(probe.certificate_expires, float | int):
             self.services.certificates[az] = probe.certificate_expires
-        if right or probe.status:
-            self.answered_s[az] = max(t, self.answered_s.get(az, t))
         if az not in self.urls or probe.endpoint != self.last_probes[az][1].endpoint:
             self.urls[az] = re.sub(r"(?<=//).*@|\?.*", "", probe.endpoint)  # either part may hold a secret
         self.last_probes[az] = (t, probe)
@@ -314,11 +203,9 @@ class PageState:
             self.again = str(event.get("again") or self.again)
             # The same directory may go on with canaries that were started again.
             self.ended = self.reason = ""
-            self.canaries_ended = False
-            self.up, self.first_up, self.unreached, self.drained = {}, set(), {}, []
+            self.unreached = {}
             self._say(t, "run", "begun" if t < 1 else "begun again")
         else:
-            self.canaries_ended = True
             self.ended, self.reason = str(event.get("ended", "completed")), str(event.get("reason") or "")
             self._say(t, "run", f"{self.ended}{': ' + self.reason if self.reason else ''}")
 
@@ -334,100 +221,37 @@ class PageState:
             self._say(t, "phase", name.replace("-", " "))
 
     def _fault(self, t: float, event: Mapping[str, Any]) -> None:
-        told, state = str(event["name"]), str(event["state"])
-        name = self._names.get(told, told)
-        if state == "injecting" and name in self.faults and self.faults[name].state == "healed":
-            name = distinct(told, self.faults)
-        fault = self.faults.setdefault(name, ShownFault(name, str(event.get("fault_kind", "fault"))))
-        self._names[told] = name
-        if len(self.faults) > FAULTS_MAX:
-            del self.faults[next(iter(self.faults))]
-            self._names = {told: name for told, name in self._names.items() if name in self.faults}
-        if event.get("targets"):
-            fault.targets = [str(target) for target in event["targets"]]
-        detail = str(event.get("detail") or "")
-        fault.detail = detail or fault.detail
-        if state == "injecting":
-            fault.injected_s, fault.healed_s = t, None
-        elif fault.injected_s is None and state == "injected":
-            fault.injected_s = t
-        if state in ("confirmed", "not-confirmed", "mismatch"):
-            fault.effect = state
-            # What only the heal could show comes after it, and does not bring the fault back.
-            state = fault.state if fault.state in OVER else state
-        if state in OVER and fault.healed_s is None:
-            fault.healed_s = t
-        fault.state, said = state, action_state(fault.kind, str(event["state"]))
-        self._say(t, "fault", f"{name}: {said}{' (' + detail + ')' if detail else ''}")
+        fault = self.latest_fault(str(event["name"]))
+        said = action_state(fault.kind, str(event["state"]))
+        if detail := event.get("detail"):
+            said += f" ({detail})"
+        self._say(t, "fault", f"{fault.name}: {said}")
 
     def _deployment(self, t: float, event: Mapping[str, Any]) -> None:
-        state, text, release = (str(event[key]) for key in ("state", "text", "release"))
-        if state != "superseded":  # the newer one has the word
-            self.deployed = ShownDeployment(state, text, release, dict(event["runs"]), tuple(event["restarting"]))
-        self._say(t, "deploy", text)
-
-    def _redundancy(self, t: float, event: Mapping[str, Any]) -> None:
-        self.redundancy.append((t, int(event["groups"]), int(event["below"])))
-        del self.redundancy[:-400]
+        self._say(t, "deploy", str(event["text"]))
 
     def _leader(self, t: float, event: Mapping[str, Any]) -> None:
-        node = event.get("node")
-        self.leaders[str(event["group"])] = None if node is None else str(node)
-        if node is not None:
+        if event.get("node") is not None:
             self.elections.append(t)
 
     def _split(self, t: float, event: Mapping[str, Any]) -> None:
-        self.leaders.pop(str(event["group"]), None)
         self._say(t, "partition", f"{event['group']} was split")
 
     def _heat(self, t: float, event: Mapping[str, Any]) -> None:
         self.partitions = panel_of(event)
 
-    def _drained(self, t: float, event: Mapping[str, Any]) -> None:
-        self.drained = [str(node) for node in event["nodes"]]
-
     def _node_added(self, t: float, event: Mapping[str, Any]) -> None:
-        node = NodeInfo(name=str(event["node"]), role=str(event["role"]), az=str(event["az"]), rack=str(event["rack"]))
-        self.added[node.name] = node
-        self._say(t, "node", f"{node.name} was added")
+        self._say(t, "node", f"{event['node']} was added")
 
     def _node(self, t: float, event: Mapping[str, Any]) -> None:
-        name, state = str(event["node"]), str(event["state"])
-        if state == "ended":
-            self.died[name] = str(event.get("detail") or "it ended by itself")
+        name = str(event["node"])
+        if event["state"] == "ended":
             self._say(t, "node", f"{name}: {self.died[name]}")
-            return
-        if state == "up" and name not in self.up:
-            self.first_up.add(name)
-        self.up[name] = state != "down"
-        self.troubles[name] = str(event.get("detail") or "unhealthy")[:120]
-        if state == "up":
-            self.died.pop(name, None)
-        if state == "down":
-            # A node that lies leads nothing, whatever it last said.
-            for group, leader in self.leaders.items():
-                if leader == name:
-                    self.leaders[group] = None
+        else:
+            self.troubles[name] = str(event.get("detail") or "unhealthy")[:120]
 
     def _alarm(self, t: float, event: Mapping[str, Any]) -> None:
-        name, state = str(event["name"]), str(event["state"])
-        az = event.get("az") or event.get("endpoint") or None
-        alarm = self.alarms.setdefault(name, AlarmState(name, None if az is None else str(az)))
-        shares = event.get("shares") or []
-        alarm.shares = tuple(None if share is None else float(share) for share in shares)
-        alarm.why = str(event.get("why") or "")[:300]
-        if state != "fired":
-            for firing in self.firings:
-                if firing.name == name and firing.cleared_s is None:
-                    firing.cleared_s = t
-        elif not alarm.on:
-            self.firings.append(Firing(name, t))
-        # An alarm that was held back fires again when it pages. The trouble began the first time.
-        if state != "fired" or not alarm.on:
-            alarm.since_s, alarm.since_wall = t, sane(event.get("wall") or t)
-        alarm.on = state == "fired"
-        alarm.rate(event)
-        self._say(t, "alarm", f"{name} {state}")
+        self._say(t, "alarm", f"{event['name']} {event['state']}")
 
     def _alert(self, t: float, event: Mapping[str, Any]) -> None:
         self._say(t, "alert", f"{event['name']} is {event['state']}")
@@ -446,9 +270,7 @@ class PageState:
             self.unreached[str(event["receiver"])] = str(event.get("why") or event["result"])[:200]
 
     def _canaries(self, t: float, event: Mapping[str, Any]) -> None:
-        self.canaries_ended = event["state"] == "end"
         if event["state"] == "begin":
-            self.window_s = min(max(float(event.get("window_s", 0.0)), 0.0), float(HISTORY_S))
             self.windows_boot_s, self.grace_s = (sane(event.get(name, 0.0)) for name in ("begin_boot", "grace_s"))
             self.own_alarms = {str(alarm["name"]): alarm.get("az") for alarm in event.get("alarms", ())}
             self.refusal_alarms = dict(event.get("refusal_alarms", {}))
@@ -478,26 +300,6 @@ class PageState:
     def is_drill(self) -> bool:
         return self.plan is not None and is_drill(self.plan)
 
-    @property
-    def is_of_own_system(self) -> bool:
-        """Whether it is a game day on the system of a target file."""
-        return self.plan is not None and self.plan.foreign
-
-    @property
-    def nodes(self) -> list[NodeInfo]:
-        """The database's nodes."""
-        planned = {node.name: node for node in (self.plan.nodes if self.plan else ()) if node.role != "client"}
-        return list((planned | self.added).values())
-
-    def active_faults(self) -> list[ShownFault]:
-        """Active faults, oldest first, except deploy and grow: a deployment reports its own nodes."""
-        return [fault for fault in self.faults.values() if fault.active and fault.kind not in ("deploy", "grow")]
-
-    def firing(self) -> list[AlarmState]:
-        """Alarms that are on: the regional one first, and warnings last."""
-        firing = [alarm for alarm in self.alarms.values() if alarm.on]
-        return sorted(firing, key=lambda alarm: (alarm.severity == "warning", alarm.az is not None, alarm.name))
-
     def alarm_zones(self, each: str, zones: Iterable[str]) -> dict[str, str | None]:
         """Map every alarm's name to the zone that it watches; ``each`` is the word for a zone in alarm names."""
         names = self.own_alarms or {f"cfa-{each}-{az}": az for az in zones} | {REGIONAL: None}
@@ -506,25 +308,15 @@ class PageState:
         logged = {name: alarm.az for name, alarm in self.alarms.items() if alarm.on or not self.catalog.endpoints}
         return names | besides | logged
 
-    def leads(self) -> dict[str, int]:
-        """How many groups each node leads."""
-        counts: dict[str, int] = {}
-        for node in self.leaders.values():
-            if node is not None:
-                counts[node] = counts.get(node, 0) + 1
-        return counts
-
 
 _HANDLERS = {
     "run": PageState._run,
     "phase": PageState._phase,
     "fault": PageState._fault,
     "deployment": PageState._deployment,
-    "redundancy": PageState._redundancy,
     "leader": PageState._leader,
     "split": PageState._split,
     "heat": PageState._heat,
-    "drained": PageState._drained,
     "node": PageState._node,
     "node-added": PageState._node_added,
     "alarm": PageState._alarm,
@@ -536,13 +328,6 @@ _HANDLERS = {
     "probe": PageState._probe,
     "note": PageState._note,
 }
-
-
-def sane(moment: Any) -> float:
-    """Check that a timestamp (run or Unix seconds) is in range. Raises :class:`ValueError`."""
-    if not abs(float(moment)) < MOMENT_MAX:
-        raise ValueError(f"no moment: {moment}")
-    return float(moment)
 
 
 def latency_of(line: Mapping[str, Any], answered: int) -> Counter[int]:

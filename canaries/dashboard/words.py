@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from canaries.alarms.evaluation import ZONE
-from canaries.dashboard.state import PageState, ShownFault
+from canaries.dashboard.state import PageState
 from reports import wording
 from reports.phrases import latency, percent, span
 from reports.render import charts
+from reports.render.picture.state import ShownFault
 
 STALE_S: Final = 15.0
 """A run without a heartbeat for this long is stale."""

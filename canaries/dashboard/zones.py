@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from canaries.alarms.availability import Window
 from canaries.dashboard.recent import Lately
-from canaries.dashboard.state import DARK, PageState
+from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     milliseconds,
     shown,
@@ -17,6 +17,7 @@ from canaries.dashboard.words import (
 from canaries.sources.counts import CANARIES, Labels
 from reports.metrics import percentile
 from reports.phrases import ago, span
+from reports.render.picture.state import DARK
 from reports.rundir import NodeInfo
 
 CARDS_MAX: Final = 24

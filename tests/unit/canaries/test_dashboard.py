@@ -16,9 +16,10 @@ import pytest
 
 from canaries.dashboard import alarms, drawings, view
 from canaries.dashboard.source import Follower, ShownRun
-from canaries.dashboard.state import HISTORY_S, LOG_MAX, PageState
+from canaries.dashboard.state import LOG_MAX, PageState
 from canaries.history.series import StoredStretch
 from loadgen.stats import LoadSecond
+from reports.render.picture.state import HISTORY_S
 from reports.rundir import NodeInfo, Plan, Probe, RunDir
 from tests.helpers.servers.dashboard import FAULT, HEAL, TOKEN, Shape, make_run, moments, served
 

@@ -5,13 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import (
-    each_of,
-    moment_of,
-    shown,
-    zones_of,
-)
+from canaries.dashboard.words import each_of, moment_of, zones_of
 from reports.phrases import listed, span
+from reports.render.picture.shares import shown
 from reports.render.picture.state import Firing
 
 ROWS_MAX = 200

@@ -20,15 +20,15 @@ from canaries.dashboard.words import (
     kind_of,
     place,
     sentence,
-    shown,
     silence,
     zones_of,
 )
-from canaries.dashboard.zones import ailing
 from reports.alerts.usual import SLOW_SHARE, SUFFERERS_MIN
 from reports.metrics import SLOW_S
 from reports.phrases import ago, agreeing, counted, latency, named, shortened
+from reports.render.picture.shares import shown
 from reports.render.picture.state import AlarmState, ShownFault
+from reports.render.picture.zones import Picture
 
 SUFFERS: Final = {
     "power-off": "has no power",
@@ -291,7 +291,7 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
         return Banner("warn", "Degraded", sentence("; ".join(silent[:3]) + more), "No alarm is on yet.")
     if (share := window.overall()) is not None and share < 0.999:
         return Banner("warn", "Degraded", f"{shown(share)} right answers to all canaries {when}.", "No alarm is on.")
-    if down := ailing(state, window):
+    if down := Picture(state, lately.probes, window.end_s).ailing():
         return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries are unaffected.")
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
         return Banner("warn", "No data", f"Nothing is known of {some(each, untried)} {when}.")

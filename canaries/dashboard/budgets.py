@@ -7,13 +7,14 @@ import time
 from typing import Any, Final
 
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import each_of, kind_of, shown, tone_of
+from canaries.dashboard.words import each_of, kind_of
 from canaries.dashboard.zones import CARDS_MAX
 from canaries.rules.budget import BURN_S, ErrorBudget, most_spent
 from canaries.rules.objective import DEFAULT
 from canaries.sources.counts import CANARIES, SourceReading
 from canaries.trouble import reads_only_mark
 from reports.phrases import ago, span
+from reports.render.picture.shares import shown, tone_of
 
 LOW: Final = 0.25
 """Remaining share of a budget below which it is shown as low."""

@@ -11,11 +11,12 @@ from canaries.alarms.evaluation import REGIONAL
 from canaries.alarms.watchdog import MISSED
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import local_time, milliseconds, shown, tone_of, zones_of
+from canaries.dashboard.words import local_time, zones_of
 from canaries.dashboard.zones import certificate
 from canaries.history.catalog import Entry
 from reports.metrics import percentile
 from reports.phrases import ago
+from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.state import AlarmState
 
 TONES: Final = ("bad", "warn", "none", "quiet", "good")

@@ -9,11 +9,8 @@ from typing import Any, Final
 from canaries.dashboard.drawings import SHOWN_S, Counts, by_pair, pace_s, share_of
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import (
-    shown,
-    tone_of,
-)
 from reports.phrases import span
+from reports.render.picture.shares import shown, tone_of
 
 CELLS: Final = 40
 

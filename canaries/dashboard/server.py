@@ -33,12 +33,13 @@ from canaries.dashboard.banner import Banner
 from canaries.dashboard.history import DEFAULT_RANGE, RANGES, history_of
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import FileSigns, each_of, local_time, milliseconds, shown, tone_of, zones_of
+from canaries.dashboard.words import FileSigns, each_of, local_time, zones_of
 from canaries.history.series import StoredStretch
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer
 from reports.phrases import ago
 from reports.render import layout
+from reports.render.picture.shares import milliseconds, shown, tone_of
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
 PANELS: Final = ("banner", "problems", "steps", "zones", "watch", "budgets", "partitions", "timeline", "details")
@@ -78,7 +79,7 @@ class Board:
         self._days: list[StoredStretch] = []
         self._run = ""
         self._environment = Environment(
-            loader=FileSystemLoader(TEMPLATES),
+            loader=FileSystemLoader([TEMPLATES, layout.TEMPLATES]),
             autoescape=True,
             undefined=StrictUndefined,
             trim_blocks=True,
@@ -158,7 +159,7 @@ class Board:
         return self._environment.get_template(f"{template}.html.j2").render(
             context,
             nonce=nonce,
-            style=layout.style() + Markup((TEMPLATES / "dashboard.css").read_text()),
+            style=layout.style("picture.css") + Markup((TEMPLATES / "dashboard.css").read_text()),
             script=Markup("".join((TEMPLATES / name).read_text() for name in ("theme.js", *scripts))),
         )
 

@@ -27,19 +27,18 @@ from canaries.dashboard.words import (
     each_of,
     has_load_ended,
     kind_of,
-    milliseconds,
     moment_of,
     over,
     sentence,
-    shown,
     silence,
-    tone_of,
     zones_of,
 )
-from canaries.dashboard.zones import most_troubled, node_row, zone
+from canaries.dashboard.zones import most_troubled, zone
 from canaries.dynamodb.plan import PROBE_NAMES
 from reports.metrics import percentile
 from reports.phrases import ago, counted, span
+from reports.render.picture.shares import milliseconds, shown, tone_of
+from reports.render.picture.zones import Picture
 from reports.rundir import Verdict
 
 __all__ = ["FileSigns", "endpoint_page", "page"]
@@ -54,6 +53,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
     judged = watched and not state.canaries_ended
     lately, zones = lately_of(state, seen), zones_of(state)
     cards = most_troubled(state, zones, lately)
+    picture = Picture(state, lately.probes, now_s, watched=watched)
     endpoints = None
     listing: dict[str, Any] = {"endpoints": [], "problems": [], "quiet": []}
     if each_of(state) != ZONE:
@@ -75,11 +75,11 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "phases": phases(state),
         "coming": coming(state, now_s) if watched else [],
         "abortable": seen.abortable,
-        "zones": [zone(state, az, lately, now_s, watched=watched) for az in cards],
+        "zones": [zone(state, picture.zone(az), lately, now_s, watched=watched) for az in cards],
         "not_shown": len(zones) - len(cards),
         "heat": heat(state, lately, cards),
         "loaded": any(second.sent or second.skipped for second in state.seconds.values()),
-        "regional": [node_row(state, node, lately.window, watched=judged) for node in state.nodes if not node.az],
+        "regional": [to_builtins(picture.node(node)) for node in state.nodes if not node.az],
         "alarms": alarms(state, now_s, watched=judged) if state.probes or state.alarms else [],
         "history": history(state, now_s, watched=judged),
         "warnings": [sentence(text) for text in state.warnings],
@@ -109,9 +109,10 @@ def endpoint_page(state: PageState, seen: FileSigns, name: str) -> dict[str, Any
     silent_s, lately = silence(state, seen), lately_of(state, seen)
     watched = silent_s is None and not state.canaries_ended
     endpoints = EndpointsView(state, lately, seen.now_s, watched=watched)
+    picture = Picture(state, lately.probes, seen.now_s, watched=watched)
     return {
         "tile": endpoints.tiles[name],
-        "zone": zone(state, name, lately, seen.now_s, watched=watched),
+        "zone": zone(state, picture.zone(name), lately, seen.now_s, watched=watched),
         "problems": endpoints.problems_of([alarm for alarm in endpoints.alarms if alarm.az == name]),
         "quiet": [period for period in endpoints.quiet if name in period["endpoints"]],
         "silent": "" if silent_s is None else ago(silent_s),

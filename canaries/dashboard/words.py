@@ -10,7 +10,7 @@ from typing import Final
 from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.state import PageState
 from reports import wording
-from reports.phrases import latency, percent, span
+from reports.phrases import span
 from reports.render import charts
 from reports.render.picture.state import ShownFault
 
@@ -91,24 +91,6 @@ def local_time(wall: float, now: float, pattern: str = "%H:%M:%S") -> str:
     if moment[:3] != time.localtime(now)[:3]:
         pattern = f"%d %b {pattern}"
     return time.strftime(pattern, moment)
-
-
-def shown(share: float | None) -> str:
-    """Format a ratio as a percentage, with more digits from 99 % up; None becomes "no data"."""
-    if share is None:
-        return "no data"
-    if share < 0.99:
-        return f"{math.floor(share * 100)}\u00a0%"
-    return percent(share).replace(" ", "\u00a0")
-
-
-def tone_of(share: float | None) -> str:
-    """The colour class (good, warn, bad or none) for an availability ratio."""
-    return "none" if share is None else "good" if share >= 0.999 else "warn" if share >= 0.9 else "bad"
-
-
-def milliseconds(ms: float | None) -> str:
-    return "–" if ms is None else latency(ms)
 
 
 def sentence(text: str) -> str:

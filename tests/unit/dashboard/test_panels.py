@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from canaries.alarms.availability import Window
-from canaries.dashboard import view, zones
+from canaries.dashboard import view
 from canaries.dashboard.server import Board
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
@@ -22,6 +22,7 @@ from canaries.sources import store
 from canaries.sources.counts import Counts, Labels, Requests, SourceReading
 from cluster.gameday import watch
 from cluster.gameday.view import ClusterView
+from reports.render.picture.zones import Picture
 from reports.rundir import NodeInfo, Plan, PlannedFault, Probe
 
 NODES = [NodeInfo(name=f"{role}-{az}", role=role, az=az) for az in "abc" for role in ("router", "storage", "memds")]
@@ -89,7 +90,7 @@ def test_no_dead_node_is_shown_as_healthy() -> None:
 
 
 def test_a_planted_page_that_takes_no_news_for_good_news_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(zones, "answers", lambda state, node, window: state.up.get(node.name, True))
+    monkeypatch.setattr(Picture, "answers", lambda picture, node: picture._state.up.get(node.name, True))
     assert flattered() == ["before the start", "between two watches", "felt by canaries", "unnoticed"]
 
 

@@ -1,0 +1,205 @@
+"""Builds the picture of one moment: a card for each zone, with its racks and the condition of their nodes. Pure.
+
+The fields of its parts are also keys of the live page's ``state.json``.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from reports.metrics import percentile
+from reports.phrases import span
+from reports.render.picture.recent import RecentProbes
+from reports.render.picture.shares import milliseconds, shown, tone_of
+from reports.render.picture.state import DARK, AlarmState, SystemState
+from reports.rundir import NodeInfo
+
+FAULTS_SAID_MAX: Final = 2
+UNANSWERED_S: Final = 5.0
+"""A router is silent once it leaves a probe unanswered so long after its last answer, however long windows are."""
+STRUCK: Final = {
+    "power-off": "dark",
+    "disk-lost": "dark",
+    "pause": "frozen",
+    "hang": "frozen",
+    "partition": "cut off",
+    "disk-full": "full",
+    "bit-rot": "damaged",
+    "drain": "drained",
+}
+"""Node label for each fault, most severe first; only the most severe is shown."""
+
+
+class Condition(NamedTuple):
+    """What is wrong with a node, if anything. ``mark`` is ``on`` if it answers, ``unasked``, ``cut`` or ``dark``."""
+
+    word: str
+    mark: str
+
+
+@dataclass(frozen=True, slots=True)
+class NodeChip:
+    """A node in the picture. ``release`` is given while only some nodes run the new one."""
+
+    name: str
+    role: str
+    word: str
+    mark: str
+    leads: int
+    release: str
+
+
+@dataclass(frozen=True, slots=True)
+class Rack:
+    """A rack in the picture."""
+
+    name: str
+    nodes: list[NodeChip]
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneCard:
+    """A zone in the picture."""
+
+    az: str
+    share: str
+    """Of right answers through its endpoint. A dash while nobody watches, and ``last`` is the last known one."""
+    last: str
+    tone: str
+    alarm: bool
+    says: list[str]
+    canary: str
+    """The share of right answers that its own canary got."""
+    is_median: bool
+    """Whether several canaries probe its endpoint."""
+    latency: list[str]
+    """The median and the 99th percentile."""
+    error: str
+    racks: list[Rack]
+
+
+class Picture:
+    """The zones and nodes at ``now_s``. Unless the run is ``watched``, nothing is claimed about the present."""
+
+    def __init__(self, state: SystemState, recent: RecentProbes, now_s: float, *, watched: bool = True) -> None:
+        self._state = state
+        self._recent = recent
+        self._now_s = now_s
+        self._watched = watched
+        self._judged = watched and not state.canaries_ended
+        self._nodes = state.nodes
+        self._faults = state.active_faults()
+        self._leads = state.leads()
+
+    def zone(self, az: str) -> ZoneCard:
+        nodes = [node for node in self._nodes if node.az == az]
+        share, alarm = self._recent.of_zone(az), self._alarm(az)
+        figure, tone, says = "–", "none", []
+        if self._watched:
+            figure, tone, says = shown(share), tone_of(share), self._troubles(nodes, alarm)
+        if alarm is not None:
+            tone = "bad"
+        return ZoneCard(
+            az=az,
+            share=figure,
+            last=shown(share),
+            tone=tone,
+            alarm=alarm is not None,
+            says=says,
+            canary=shown(self._recent.of_canary(az)),
+            is_median=self._recent.canaries_at(az) > 1,
+            latency=self._latency(az),
+            error=self._last_error(az),
+            racks=self._racks(nodes),
+        )
+
+    def _alarm(self, az: str) -> AlarmState | None:
+        if not self._judged:
+            return None
+        return next((alarm for alarm in self._state.firing() if alarm.az == az), None)
+
+    def _troubles(self, nodes: list[NodeInfo], alarm: AlarmState | None) -> list[str]:
+        """The faults in a zone and how long they have lasted, or else its alarm."""
+        names = {node.name for node in nodes}
+        faults = [fault for fault in self._faults if names.intersection(fault.targets)]
+        if faults:
+            return [f"{fault.name}, for {self._since(fault.injected_s)}" for fault in faults[:FAULTS_SAID_MAX]]
+        if alarm is not None:
+            return [f"alarm for {self._since(alarm.since_s)}"]
+        return []
+
+    def _since(self, then_s: float | None) -> str:
+        return span(self._now_s - (then_s or self._now_s))
+
+    def _latency(self, az: str) -> list[str]:
+        times_ms = self._recent.times_ms(az)
+        if not times_ms:
+            return []
+        return [milliseconds(percentile(times_ms, share)) for share in (0.5, 0.99)]
+
+    def _last_error(self, az: str) -> str:
+        failed_s, error = self._state.errors.get(az, (-math.inf, ""))
+        if failed_s < self._recent.begin_s:
+            return ""
+        return error
+
+    def _racks(self, nodes: list[NodeInfo]) -> list[Rack]:
+        chips: dict[str, list[NodeChip]] = {}
+        for node in nodes:
+            chips.setdefault(node.rack or "no rack", []).append(self.node(node))
+        return [Rack(name, chips[name]) for name in sorted(chips)]
+
+    def node(self, node: NodeInfo) -> NodeChip:
+        word, mark = self.condition(node)
+        if not word and node.name in self._state.drained:
+            word = "drained"
+        leads = self._leads.get(node.name, 0)
+        if not self._judged:
+            leads = 0
+            if mark == "on":
+                mark = "unasked"
+        return NodeChip(node.name, node.role, word, mark, leads, self._new_release(node))
+
+    def _new_release(self, node: NodeInfo) -> str:
+        deployed = self._state.deployed
+        is_mixed = len(set(deployed.runs.values())) > 1
+        if is_mixed and deployed.runs.get(node.name) == deployed.release:
+            return deployed.release
+        return ""
+
+    def ailing(self) -> list[str]:
+        """The nodes that are known not to work."""
+        return [node.name for node in self._nodes if self.condition(node).word]
+
+    def condition(self, node: NodeInfo) -> Condition:
+        kinds = [fault.kind for fault in self._faults if node.name in fault.targets]
+        if kinds:
+            worst = next((kind for kind in STRUCK if kind in kinds), kinds[0])
+            return Condition(STRUCK.get(worst, worst), "dark" if worst == DARK else "cut")
+        if node.name in self._state.deployed.restarting:
+            return Condition("restarting", "cut")
+        if node.name in self._state.died:
+            return Condition("ended", "dark")
+        answers = self.answers(node)
+        if answers is None:
+            return Condition("", "unasked")
+        if answers:
+            return Condition("", "on")
+        return Condition("silent", "cut")
+
+    def answers(self, node: NodeInfo) -> bool | None:
+        """Whether a node responds to status polls or canary probes; None if nothing monitors it."""
+        state = self._state
+        if node.name in state.up:
+            return state.up[node.name]
+        peers = [peer for peer in self._nodes if peer.role == node.role]
+        # Only changes are told: of a node that was dead from the start, nothing but that its peers came up.
+        if any(peer.name in state.first_up for peer in peers):
+            return False
+        is_only_router = node.role == "router" and [peer for peer in peers if peer.az == node.az] == [node]
+        if not is_only_router or self._recent.of_zone(node.az) is None:
+            return None
+        failed_s, _ = state.errors.get(node.az, (-math.inf, ""))
+        return failed_s < state.answered_s.get(node.az, -math.inf) + UNANSWERED_S

@@ -357,6 +357,12 @@ def tell(emit: Emit, before: ClusterView, after: ClusterView) -> None:
         view = group.view
         if old.get(view.group) != view.leader:
             emit("leader", group=view.group, node=view.leader, previous=old.get(view.group))
+    voters = {group.view.group: group.view.voters for group in before.groups}
+    for group in after.groups:
+        if voters.pop(group.view.group, None) != group.view.voters:
+            emit("voters", group=group.view.group, nodes=list(group.view.voters))
+    for name in sorted(voters):  # it was split, or its table deleted
+        emit("voters", group=name, nodes=[])
     copies = {group.view.group: (group.full, group.whole) for group in before.groups}
     for group in after.groups:
         if copies.get(group.view.group) != (group.full, group.whole):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -16,6 +16,7 @@ FIRINGS_MAX: Final = 100
 FAULTS_MAX: Final = 200
 MOMENT_MAX: Final = 1e10
 DARK: Final = "power-off"
+ROT: Final = "bit-rot"
 MALFORMED: Final = (KeyError, TypeError, ValueError, AttributeError)
 """What an event raises whose fields are missing or of the wrong type."""
 OVER: Final = ("healed", "refused", "failed")
@@ -116,6 +117,12 @@ class SystemState:
     died: dict[str, str] = field(default_factory=dict)
     """Nodes that exited unexpectedly, and their last output."""
     leaders: dict[str, str | None] = field(default_factory=dict)
+    voters: dict[str, list[str]] = field(default_factory=dict)
+    """The nodes that hold each group's replicas; earlier releases did not record them."""
+    damage: dict[str, str] = field(default_factory=dict)
+    """The node of each piece of damage that is still on its disk."""
+    has_ledger: bool = False
+    """Whether the run records what becomes of damage."""
     redundancy: list[tuple[float, int, int]] = field(default_factory=list)
     """When it changed: time, groups, groups below."""
     drained: list[str] = field(default_factory=list)
@@ -190,6 +197,20 @@ class SystemState:
         node = event.get("node")
         self.leaders[str(event["group"])] = None if node is None else str(node)
 
+    def _on_voters(self, t: float, event: Mapping[str, Any]) -> None:
+        group = str(event["group"])
+        self.voters[group] = [str(node) for node in event["nodes"]]
+        if not self.voters[group]:
+            del self.voters[group]
+            self.leaders.pop(group, None)
+
+    def _on_corruption(self, t: float, event: Mapping[str, Any]) -> None:
+        if event["state"] == "injected":
+            self.damage[str(event["id"])] = str(event["node"])
+            self.has_ledger = True
+        elif event["state"] in ("repaired", "gone"):
+            self.damage.pop(str(event["id"]), None)
+
     def _on_split(self, t: float, event: Mapping[str, Any]) -> None:
         self.leaders.pop(str(event["group"]), None)
 
@@ -261,6 +282,10 @@ class SystemState:
         """The latest of the faults that events call by this name."""
         return self.faults[self._names[told]]
 
+    def replicas(self) -> Counter[str]:
+        """How many replicas each node holds."""
+        return Counter(node for nodes in self.voters.values() for node in nodes)
+
     def leads(self) -> dict[str, int]:
         """How many groups each node leads."""
         counts: dict[str, int] = {}
@@ -277,6 +302,8 @@ _HANDLERS = {
     "deployment": SystemState._on_deployment,
     "redundancy": SystemState._on_redundancy,
     "leader": SystemState._on_leader,
+    "voters": SystemState._on_voters,
+    "corruption": SystemState._on_corruption,
     "split": SystemState._on_split,
     "drained": SystemState._on_drained,
     "node": SystemState._on_node,

@@ -13,10 +13,12 @@ from reports.metrics import percentile
 from reports.phrases import span
 from reports.render.picture.recent import RecentProbes
 from reports.render.picture.shares import milliseconds, shown, tone_of
-from reports.render.picture.state import DARK, AlarmState, SystemState
+from reports.render.picture.state import DARK, ROT, AlarmState, SystemState
 from reports.rundir import NodeInfo
+from reports.wording import declared_zones
 
 FAULTS_SAID_MAX: Final = 2
+NO_RACK: Final = "no rack"
 UNANSWERED_S: Final = 5.0
 """A router is silent once it leaves a probe unanswered so long after its last answer, however long windows are."""
 STRUCK: Final = {
@@ -48,6 +50,9 @@ class NodeChip:
     word: str
     mark: str
     leads: int
+    replicas: int
+    is_damaged: bool
+    """Whether its disk has damage that has not been repaired."""
     release: str
 
 
@@ -64,6 +69,9 @@ class ZoneCard:
     """A zone in the picture."""
 
     az: str
+    title: str
+    endpoint: str
+    """What the canaries probe in it."""
     share: str
     """Of right answers through its endpoint. A dash while nobody watches, and ``last`` is the last known one."""
     last: str
@@ -72,6 +80,7 @@ class ZoneCard:
     says: list[str]
     canary: str
     """The share of right answers that its own canary got."""
+    canary_tone: str
     is_median: bool
     """Whether several canaries probe its endpoint."""
     latency: list[str]
@@ -92,28 +101,42 @@ class Picture:
         self._nodes = state.nodes
         self._faults = state.active_faults()
         self._leads = state.leads()
+        self._replicas = state.replicas()
 
     def zone(self, az: str) -> ZoneCard:
         nodes = [node for node in self._nodes if node.az == az]
         share, alarm = self._recent.of_zone(az), self._alarm(az)
+        own_share = self._recent.of_canary(az)
         figure, tone, says = "–", "none", []
         if self._watched:
             figure, tone, says = shown(share), tone_of(share), self._troubles(nodes, alarm)
         if alarm is not None:
             tone = "bad"
+        title, endpoint = self._names(az)
         return ZoneCard(
             az=az,
+            title=title,
+            endpoint=endpoint,
             share=figure,
             last=shown(share),
             tone=tone,
             alarm=alarm is not None,
             says=says,
-            canary=shown(self._recent.of_canary(az)),
+            canary=shown(own_share),
+            canary_tone=tone_of(own_share),
             is_median=self._recent.canaries_at(az) > 1,
             latency=self._latency(az),
             error=self._last_error(az),
             racks=self._racks(nodes),
         )
+
+    def _names(self, az: str) -> tuple[str, str]:
+        """The title of a card, and the name of its endpoint."""
+        if not self._state.is_of_own_system:
+            return f"Zone {az}", f"router {az}"
+        if az in declared_zones(self._nodes):
+            return f"Zone {az}", f"zone {az}"
+        return az, az
 
     def _alarm(self, az: str) -> AlarmState | None:
         if not self._judged:
@@ -148,19 +171,22 @@ class Picture:
     def _racks(self, nodes: list[NodeInfo]) -> list[Rack]:
         chips: dict[str, list[NodeChip]] = {}
         for node in nodes:
-            chips.setdefault(node.rack or "no rack", []).append(self.node(node))
+            chips.setdefault(node.rack or NO_RACK, []).append(self.node(node))
         return [Rack(name, chips[name]) for name in sorted(chips)]
 
     def node(self, node: NodeInfo) -> NodeChip:
         word, mark = self.condition(node)
+        is_damaged = word == STRUCK[ROT] or node.name in self._state.damage.values()
+        if not word and is_damaged:
+            word = STRUCK[ROT]
         if not word and node.name in self._state.drained:
             word = "drained"
-        leads = self._leads.get(node.name, 0)
+        leads, replicas = self._leads.get(node.name, 0), self._replicas[node.name]
         if not self._judged:
-            leads = 0
+            leads = replicas = 0
             if mark == "on":
                 mark = "unasked"
-        return NodeChip(node.name, node.role, word, mark, leads, self._new_release(node))
+        return NodeChip(node.name, node.role, word, mark, leads, replicas, is_damaged, self._new_release(node))
 
     def _new_release(self, node: NodeInfo) -> str:
         deployed = self._state.deployed
@@ -175,6 +201,9 @@ class Picture:
 
     def condition(self, node: NodeInfo) -> Condition:
         kinds = [fault.kind for fault in self._faults if node.name in fault.targets]
+        if self._state.has_ledger:
+            # One fault may damage several nodes, which go on answering, and are repaired one by one.
+            kinds = [kind for kind in kinds if kind != ROT]
         if kinds:
             worst = next((kind for kind in STRUCK if kind in kinds), kinds[0])
             return Condition(STRUCK.get(worst, worst), "dark" if worst == DARK else "cut")

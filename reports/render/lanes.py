@@ -25,6 +25,12 @@ class Bar(NamedTuple):
     left: float
     width: float
     label: str = ""
+    tip: str = ""
+    """Its tooltip, if that says more than the label."""
+
+    @property
+    def right(self) -> float:
+        return self.left + self.width
 
 
 class Shape(NamedTuple):

@@ -14,16 +14,18 @@ from reports.checkers.application_writes import fates_in_words
 from reports.expectations import STEADY_STATE
 from reports.first_violation import Violation, circumstances
 from reports.metrics import SLOW_S
-from reports.phrases import capitalised, counted, latency, seconds, shortened
+from reports.phrases import capitalised, counted, latency, seconds
 from reports.pressure import HostPressure
 from reports.render import lanes, logs
 from reports.render.charts import Axis, nice_ceiling
 from reports.render.lanes import Key, Lane, Remark, Timeline
+from reports.render.packing import packed
 from reports.render.run import ReportedRun
 from reports.rundir import CheckResult, FaultRecord
 
 COLUMNS_MAX = 120
 FAULT_LANES_MAX = 4
+FAULT_KINDS_MAX = 6
 LEADER_LANES_MAX = 3
 ALARM_LANES_MAX = 3
 SERIES_MAX = 6
@@ -95,20 +97,39 @@ class _Overview:
         return lanes.bar(self._axis, kind, fault.injected_s or 0.0, fault.healed_s, label)
 
     def _faults(self) -> Iterator[Lane]:
-        """Of many faults, those around the violation keep lanes of their own."""
+        """Of many faults, only those around the violation keep lanes of their own."""
         faults = self._run.injected
         own = faults
         if len(faults) > FAULT_LANES_MAX:
-            own = circumstances(self._violation, self._verdict).faults[: FAULT_LANES_MAX - 1]
+            own = self._around_violation()
         effects = [wording.fault_in_words(fault, self._run.plan) for fault in own]
         for fault, effect in zip(own, effects, strict=True):
             name, label = effect, fault.name
             if effects.count(effect) > 1:  # only their names tell them apart
                 name, label = fault.name, effect
-            yield Lane(capitalised(name, fault.targets), "fault", [self._fault_bar(fault, "fault", label)])
-        others = [self._fault_bar(fault, "fault", fault.name) for fault in faults if fault not in own]
-        if others:
-            yield Lane(counted(len(others), "more fault" if own else "fault"), "fault", others)
+            yield from packed(capitalised(name, fault.targets), "fault", [self._fault_bar(fault, "fault", label)])
+        others = [fault for fault in faults if fault not in own]
+        kinds = list(dict.fromkeys(fault.kind for fault in others))
+        if not own and len(kinds) <= FAULT_KINDS_MAX:
+            for kind in kinds:
+                yield from self._faults_of_kind(kind)
+        elif others:
+            bars = [self._fault_bar(fault, "fault", fault.name) for fault in others]
+            yield from packed(counted(len(others), "more fault" if own else "fault"), "fault", bars)
+
+    def _around_violation(self) -> list[FaultRecord]:
+        if self._violation is None:
+            return []
+        return list(circumstances(self._violation, self._verdict).faults[: FAULT_LANES_MAX - 1])
+
+    def _faults_of_kind(self, kind: str) -> list[Lane]:
+        """The lane says what was done, and each bar where."""
+        bars = []
+        for fault in self._run.injected:
+            if fault.kind == kind:
+                place = wording.place_in(self._run.plan, fault.targets)
+                bars.append(self._fault_bar(fault, "fault", place)._replace(tip=f"{fault.name} ({place})"))
+        return packed(capitalised(kind), "fault", bars, counted(len(bars), "fault"))
 
     def _load(self) -> Iterator[Lane]:
         counts: dict[str, Counter[float]] = {kind: Counter() for kind in ("good", "slow", "failed", "skipped")}
@@ -194,8 +215,8 @@ class _Overview:
         for alarm in self._verdict.alarms:
             bars[alarm.name].append(lanes.bar(self._axis, "alarm", alarm.fired_s, alarm.cleared_s, "firing"))
         if len(bars) > ALARM_LANES_MAX:
-            every_bar = [bar for of_alarm in bars.values() for bar in of_alarm]
-            yield Lane(counted(len(bars), "alarm"), bars=every_bar, note=shortened(list(bars), 1))
+            named = [bar._replace(label=name) for name, of_alarm in bars.items() for bar in of_alarm]
+            yield from packed(counted(len(bars), "alarm"), "", named)
             return
         for name, of_alarm in bars.items():
             yield Lane(f"Alarm {name}", bars=of_alarm)

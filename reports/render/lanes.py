@@ -105,6 +105,8 @@ class Timeline(NamedTuple):
     title: str = ""
     across: str = "since the run began"
     """What the ticks count."""
+    axis: Axis | None = None
+    """Given if it shows the time of the whole run, so that the replay can mark its moment."""
 
 
 def bar(axis: Axis, kind: str, begin_s: float, end_s: float | None, label: str = "") -> Bar:

@@ -1,6 +1,6 @@
 """Defines the page structure that the HTML reports of game days, audits and searches share.
 
-A report has an opening, the contents, and sections.
+A report has an opening, a game day's replay, the contents, and sections.
 
 The opening is what a reader sees without scrolling. It has the headline, then what qualifies it, then the first
 violation and its timeline. Each section's heading says what was found, so a folded one need not be opened.
@@ -147,19 +147,23 @@ def html(template: str, **values: object) -> Markup:
 
 def style(*files: str) -> Markup:
     """Concatenate ``base.css`` and the given style sheets, for inlining in a page."""
-    return Markup("".join(map(_read, ("base.css", *files))))
+    return sheets("base.css", *files)
+
+
+def sheets(*files: str) -> Markup:
+    return Markup("".join(map(_read, files)))
 
 
 def script() -> Markup:
-    return Markup(_read("report.js"))
+    return Markup(_read("report.js") + _read("replay.js"))
 
 
-def report(opening: Opening, sections: Sequence[Section], more_style: str = "") -> str:
+def report(opening: Opening, sections: Sequence[Section], more_style: str = "", replay: Markup | None = None) -> str:
     """A whole page, which opens offline. Sections with a failure come first, then those with a gap."""
     weights = {"failed": 0, "unknown": 1}
     ordered = sorted(sections, key=lambda section: weights.get(section.tone, 2))
-    sheets = style("report.css", "opening.css", "lanes.css") + Markup(more_style)
-    return str(html("report", opening=opening, sections=ordered, style=sheets, script=script()))
+    css = style("report.css", "opening.css", "lanes.css") + Markup(more_style)
+    return str(html("report", opening=opening, replay=replay, sections=ordered, style=css, script=script()))
 
 
 def list_section(anchor: str, name: str, heading: str, lines: Sequence[str], tone: str = "") -> Section:

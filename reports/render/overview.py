@@ -73,7 +73,7 @@ class _Overview:
         remarks = self._remarks() if with_logs else []
         if remarks:
             rows.append(Lane("Unusual log lines", bars=lanes.numbered(self._axis, remarks)))
-        return Timeline(rows, lanes.ticks(self._axis), self._shades(), self._keys, remarks)
+        return Timeline(rows, lanes.ticks(self._axis), self._shades(), self._keys, remarks, axis=self._axis)
 
     def line_chart(self, chart: Chart) -> Timeline:
         names = list(chart.series)[:SERIES_MAX]
@@ -88,7 +88,7 @@ class _Overview:
         plot = Lane(chart.title, "tall", shapes=shapes, note=note, levels=scale.levels(chart.unit))
         if chart.across:
             return Timeline([plot], lanes.number_ticks(axis), keys=keys, title=chart.title, across=chart.across)
-        return Timeline([*self._faults(), plot], lanes.ticks(axis), self._shades(), keys, title=chart.title)
+        return Timeline([*self._faults(), plot], lanes.ticks(axis), self._shades(), keys, title=chart.title, axis=axis)
 
     def _shades(self) -> list[lanes.Bar]:
         return [self._fault_bar(fault, "shade") for fault in self._run.injected]

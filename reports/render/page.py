@@ -5,14 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from markupsafe import Markup
+
 from reports import wording
 from reports.judge import Evidence
 from reports.phrases import capitalised, counted, every
 from reports.render import alerts, availability, chain, checks, incident, ledger, logs, replay_command, review
-from reports.render.layout import TEMPLATES, Section, html, list_section, report
+from reports.render.lanes import Timeline
+from reports.render.layout import Opening, Section, html, list_section, report, sheets
 from reports.render.opening import opening
+from reports.render.replay import has_nodes, replay
 from reports.render.run import ReportedRun
-from reports.rundir import Event, NodeInfo, Verdict
+from reports.rundir import Event, Verdict
 
 EVENTS_MAX = 400
 """Rows of the event log in the page; the file beside it has all."""
@@ -54,12 +58,24 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
         *own.sections,
         *_plug_in_sections(evidence.events),
         *_logs(run),
-        *_nodes(run),
         *_limits(run),
         checks.claims_section(run.verdict.claims, run.verdict.why),
         _repetition(run),
     ]
-    return report(opening(run), sections, (TEMPLATES / "chain.css").read_text(encoding="utf-8") + own.style)
+    style = sheets("chain.css", "picture.css", "replay.css") + Markup(own.style)
+    if not has_nodes(run):
+        return report(opening(run), sections, style)
+    top, timeline = _without_overview(opening(run))
+    return report(top, sections, style, replay(run, timeline))
+
+
+def _without_overview(top: Opening) -> tuple[Opening, Timeline | None]:
+    """Take the general timeline out of the opening, for the replay's slider. One that shows a violation stays."""
+    general = next((timeline for timeline in top.story.timelines if not timeline.title), None)
+    if general is None or top.verdict == "failed" or top.story.sentence:
+        return top, None
+    others = [timeline for timeline in top.story.timelines if timeline is not general]
+    return top._replace(story=top.story._replace(timelines=others)), general
 
 
 def _faults(run: ReportedRun) -> Iterator[Section]:
@@ -92,24 +108,6 @@ def _logs(run: ReportedRun) -> Iterator[Section]:
     if panics:
         heading, tone = f"The nodes logged {counted(panics, 'line')} about a panic or a crash", "unknown"
     yield Section("logs", "Logs", heading, html("sections/logs", excerpts=excerpts), tone)
-
-
-def _nodes(run: ReportedRun) -> Iterator[Section]:
-    plan = run.plan
-    if not plan.nodes:
-        return
-    struck = {target for fault in run.injected for target in fault.targets}
-    declared = wording.declared_zones(plan.nodes)
-    racks_by_zone: dict[str, dict[str, list[NodeInfo]]] = {}
-    for node in plan.nodes:
-        az = node.az if node.az in declared else ""
-        rack = node.rack
-        if not rack and not plan.foreign:
-            rack = "outside"
-        racks_by_zone.setdefault(az, {}).setdefault(rack, []).append(node)
-    count = sum(node.name in struck for node in plan.nodes)
-    heading = f"Faults struck {count} of {counted(len(plan.nodes), 'node')}"
-    yield Section("nodes", "Nodes", heading, html("sections/nodes", plan=plan, zones=racks_by_zone, struck=struck))
 
 
 def _limits(run: ReportedRun) -> Iterator[Section]:

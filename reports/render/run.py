@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from blackstart.system import Summary
 from reports import metrics, wording
+from reports.alerts.timeline import watched_in
 from reports.checkers.registry import checks, run_checks
 from reports.drill.account import Account
 from reports.first_violation import Violation, first_violation
@@ -20,6 +21,7 @@ from reports.render.charts import Axis
 from reports.run_claims import decided
 from reports.rundir import CheckResult, FaultRecord, RunDir, RunDirError, Verdict
 from reports.rundir.logs import LogLine
+from reports.rundir.verdict import AlertRecord
 from reports.violations import times_of
 
 MARGIN_S = 2
@@ -76,6 +78,14 @@ class ReportedRun:
     @cached_property
     def injected(self) -> list[FaultRecord]:
         return [fault for fault in self.verdict.faults if fault.injected_s is not None]
+
+    @cached_property
+    def alerts(self) -> list[AlertRecord]:
+        """Those of the user's Prometheus."""
+        watched = watched_in(self.evidence.events)
+        if watched is None:
+            return []
+        return watched.alerts
 
     @cached_property
     def unusual_lines(self) -> list[LogLine]:

@@ -24,6 +24,16 @@ class ClusterView(View):
     """Partition load, as reported by the control plane leader."""
     drained: tuple[str, ...] = ()
     """Drained nodes, as last reported by the control plane."""
+    log_replicas: tuple[tuple[str, str], ...] = ()
+    """The group and the node of each log replica that answers."""
+
+    def holders(self) -> dict[str, tuple[tuple[str, ...], tuple[str, ...]]]:
+        """The nodes of each group's storage replicas, and those of its log replicas."""
+        holders = {}
+        for group in self.groups:
+            logs = tuple(node for name, node in self.log_replicas if name == group.view.group)
+            holders[group.view.group] = (group.view.voters, logs)
+        return holders
 
     def serves(self, partitions: int) -> bool:
         """Whether all groups are fully replicated, and at least ``partitions`` of them hold table data."""

@@ -134,8 +134,9 @@ class Memory:
         lost = self._lost.find(answers, reports, has_all_answers=roles.keys() <= answers.keys())
         idle = frozenset(node for node, _ in aside)
         return ClusterView(
-            frozenset(answers), shown, tuple(aside), split, self._heat, self._drained, lost=lost, out_of_service=idle
-        )
+            frozenset(answers), shown, tuple(aside), split, self._heat, self._drained, tuple(sorted(logs)),
+            lost=lost, out_of_service=idle,
+        )  # fmt: skip
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
         """Remove split parents, and children of unfinished splits, from ``reports``. Returns newly split groups."""
@@ -357,12 +358,11 @@ def tell(emit: Emit, before: ClusterView, after: ClusterView) -> None:
         view = group.view
         if old.get(view.group) != view.leader:
             emit("leader", group=view.group, node=view.leader, previous=old.get(view.group))
-    voters = {group.view.group: group.view.voters for group in before.groups}
-    for group in after.groups:
-        if voters.pop(group.view.group, None) != group.view.voters:
-            emit("voters", group=group.view.group, nodes=list(group.view.voters))
-    for name in sorted(voters):  # it was split, or its table deleted
-        emit("voters", group=name, nodes=[])
+    placed, now_placed = before.holders(), after.holders()
+    for name in sorted(placed | now_placed):
+        if placed.get(name) != now_placed.get(name):
+            voters, logs = now_placed.get(name, ((), ()))
+            emit("replicas", group=name, voters=list(voters), logs=list(logs))
     copies = {group.view.group: (group.full, group.whole) for group in before.groups}
     for group in after.groups:
         if copies.get(group.view.group) != (group.full, group.whole):

@@ -129,7 +129,7 @@ class _Overview:
             if fault.kind == kind:
                 place = wording.place_in(self._run.plan, fault.targets)
                 bars.append(self._fault_bar(fault, "fault", place)._replace(tip=f"{fault.name} ({place})"))
-        return packed(capitalised(kind), "fault", bars, counted(len(bars), "fault"))
+        return packed(kind.capitalize(), "fault", bars, counted(len(bars), "fault"))
 
     def _load(self) -> Iterator[Lane]:
         counts: dict[str, Counter[float]] = {kind: Counter() for kind in ("good", "slow", "failed", "skipped")}

@@ -21,7 +21,7 @@ from reports.rundir import Event, Verdict
 EVENTS_MAX = 400
 """Rows of the event log in the page; the file beside it has all."""
 FIELD_CHARACTERS = 160
-FREQUENT_EVENTS = ("load", "status", "heat", "voters")
+FREQUENT_EVENTS = ("load", "status", "heat", "replicas")
 COMMON_FIELDS = ("t", "boot", "wall", "event")
 EFFECTS = {
     "confirmed": ("ok", "effect confirmed"),

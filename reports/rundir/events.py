@@ -24,7 +24,7 @@ heat       count (of all partitions), hottest: [{group, table, start, end, reads
            share (of the cap), doing (the control plane)}]; no fields while no control plane acts
 drained    nodes: all that are drained now
 leader     group, node (new leader or null), previous (node or null)
-voters     group, nodes: those whose replicas vote in it; none once the group has ended
+replicas   group, voters: [node] with its storage replicas, logs: [node] with its log replicas; none once it has ended
 node       node, state: up | down | ready | ..., and detail
 load       az, second and the fields of a line of ``load/<az>.jsonl``; source, for a worker of Locust
 probe      name, query, value, ok: bool, mode: edge | continuous | during, when: before | during | after,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -118,7 +118,8 @@ class SystemState:
     """Nodes that exited unexpectedly, and their last output."""
     leaders: dict[str, str | None] = field(default_factory=dict)
     voters: dict[str, list[str]] = field(default_factory=dict)
-    """The nodes that hold each group's replicas; earlier releases did not record them."""
+    """The nodes of each group's storage replicas; earlier releases did not record them."""
+    log_replicas: dict[str, list[str]] = field(default_factory=dict)
     damage: dict[str, str] = field(default_factory=dict)
     """The node of each piece of damage that is still on its disk."""
     has_ledger: bool = False
@@ -197,11 +198,12 @@ class SystemState:
         node = event.get("node")
         self.leaders[str(event["group"])] = None if node is None else str(node)
 
-    def _on_voters(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_replicas(self, t: float, event: Mapping[str, Any]) -> None:
         group = str(event["group"])
-        self.voters[group] = [str(node) for node in event["nodes"]]
+        self.log_replicas[group] = [str(node) for node in event["logs"]]
+        self.voters[group] = [str(node) for node in event["voters"]]
         if not self.voters[group]:
-            del self.voters[group]
+            del self.voters[group], self.log_replicas[group]
             self.leaders.pop(group, None)
 
     def _on_corruption(self, t: float, event: Mapping[str, Any]) -> None:
@@ -282,10 +284,6 @@ class SystemState:
         """The latest of the faults that events call by this name."""
         return self.faults[self._names[told]]
 
-    def replicas(self) -> Counter[str]:
-        """How many replicas each node holds."""
-        return Counter(node for nodes in self.voters.values() for node in nodes)
-
     def leads(self) -> dict[str, int]:
         """How many groups each node leads."""
         counts: dict[str, int] = {}
@@ -302,7 +300,7 @@ _HANDLERS = {
     "deployment": SystemState._on_deployment,
     "redundancy": SystemState._on_redundancy,
     "leader": SystemState._on_leader,
-    "voters": SystemState._on_voters,
+    "replicas": SystemState._on_replicas,
     "corruption": SystemState._on_corruption,
     "split": SystemState._on_split,
     "drained": SystemState._on_drained,

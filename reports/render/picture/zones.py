@@ -6,7 +6,9 @@ The fields of its parts are also keys of the live page's ``state.json``.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Final, NamedTuple
 
 from reports.metrics import percentile
@@ -49,11 +51,12 @@ class NodeChip:
     role: str
     word: str
     mark: str
-    leads: int
-    replicas: int
     is_damaged: bool
     """Whether its disk has damage that has not been repaired."""
     release: str
+    leads: int = 0
+    replicas: int = 0
+    log_replicas: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +104,8 @@ class Picture:
         self._nodes = state.nodes
         self._faults = state.active_faults()
         self._leads = state.leads()
-        self._replicas = state.replicas()
+        self._replicas = Counter(chain.from_iterable(state.voters.values()))
+        self._log_replicas = Counter(chain.from_iterable(state.log_replicas.values()))
 
     def zone(self, az: str) -> ZoneCard:
         nodes = [node for node in self._nodes if node.az == az]
@@ -181,12 +185,13 @@ class Picture:
             word = STRUCK[ROT]
         if not word and node.name in self._state.drained:
             word = "drained"
-        leads, replicas = self._leads.get(node.name, 0), self._replicas[node.name]
-        if not self._judged:
-            leads = replicas = 0
-            if mark == "on":
-                mark = "unasked"
-        return NodeChip(node.name, node.role, word, mark, leads, replicas, is_damaged, self._new_release(node))
+        chip = NodeChip(node.name, node.role, word, mark, is_damaged, self._new_release(node))
+        if self._judged:
+            leads, replicas = self._leads.get(node.name, 0), self._replicas[node.name]
+            return replace(chip, leads=leads, replicas=replicas, log_replicas=self._log_replicas[node.name])
+        if mark == "on":
+            return replace(chip, mark="unasked")
+        return chip
 
     def _new_release(self, node: NodeInfo) -> str:
         deployed = self._state.deployed

@@ -1,4 +1,4 @@
-"""Renders the report's charts for the dashboard, covering the last minutes and the last week. Pure."""
+"""Renders the dashboard's charts, covering the last minutes and the last week. Pure."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
 
 
 def drawing(state: PageState, seen: FileSigns) -> str:
-    """Render the report's timeline chart as markup, for the last minutes or the whole run if that is shorter."""
+    """Render the timeline chart as markup, for the last minutes or the whole run if that is shorter."""
     now_s, zones = seen.now_s, most_troubled(state, zones_of(state), lately_of(state, seen))
     if not state.seconds:
         return ""
@@ -91,7 +91,6 @@ def drawing(state: PageState, seen: FileSigns) -> str:
         columns,
         axis,
         visible(fault_windows(state, now_s), axis),
-        [],
         visible(redundancy_windows(state, now_s), axis),
         list(state.elections),
         zones,

@@ -167,21 +167,29 @@ def columns(axis: Axis, step_s: float, layers: Mapping[str, Mapping[float, float
 
 
 def lines(
-    axis: Axis, series: Sequence[Sequence[tuple[float, float]]], *, logarithmic: bool = False
+    axis: Axis, series: Sequence[Sequence[tuple[float, float]]], *, logarithmic: bool = False, step_s: float = math.inf
 ) -> tuple[list[Shape], Scale]:
-    """A line for each series of times and values, and the scale of their plot."""
+    """A line for each series of times and values, and the scale of their plot.
+
+    No line bridges missing data: points that are further apart than ``step_s``.
+    """
     shown = [sorted(point for point in points if axis.begin_s <= point[0] <= axis.end_s) for points in series]
     if logarithmic:
         shown = [[point for point in points if point[1] > 0] for points in shown]
     scale = _scale([value for points in shown for _, value in points], logarithmic)
     shapes = []
     for number, points in enumerate(shown):
-        corners = []
+        path, before_s = "", -math.inf
         for t, value in _thinned(points):
-            corners.append(f"{_percent(axis, t):g} {100 - scale.height(value):.1f}")
-        if corners:
-            # The last step has no length, and makes a dot of a single point.
-            shapes.append(Shape(f"series series-{number}", f"M{'L'.join(corners)}h0"))
+            corner = f"{_percent(axis, t):g} {100 - scale.height(value):.1f}"
+            if path and t - before_s <= step_s:
+                path += f"L{corner}"
+            else:
+                # A step without length makes a dot of a single point.
+                path += f"M{corner}h0"
+            before_s = t
+        if path:
+            shapes.append(Shape(f"series series-{number}", path))
     return shapes, scale
 
 

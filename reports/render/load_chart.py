@@ -1,47 +1,76 @@
-"""Builds the report's detailed chart of a run's load over time, and the figures that its tooltip shows."""
+"""Builds the lanes of the report's section on the load, and the figures that the timelines' tooltip shows.
+
+They add to the general timeline, which has the faults, the throughput, the alarms and the leaders.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import pairwise
+from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
 
 import msgspec
 from markupsafe import Markup
 
-from reports import canaries, wording
+from reports import canaries
 from reports.checkers.application_writes import NAME as JOURNEY
-from reports.render import charts
-from reports.render.charts import Bin, LabelledSpan
+from reports.phrases import capitalised, whole_percent
+from reports.pressure import SHARE_MAX
+from reports.render import charts, lanes
+from reports.render.charts import Axis, Bin
+from reports.render.lanes import Bar, Key, Lane, Level, Shape, Timeline
 from reports.render.layout import html
 from reports.render.run import ReportedRun
 from reports.rundir import Event
+from reports.rundir.host import HostSample
+
+KEYS = {
+    "series-0": "median",
+    "series-1": "99th percentile",
+    "s-full": "all succeeded",
+    "s-high": "99 % or more",
+    "s-mid": "90 % or more",
+    "s-low": "half or more",
+    "s-dead": "less than half",
+    "s-none": "nothing was sent, which is not the same as zero",
+    "cpu-other": "other processes and steal time",
+    "cpu-unattributed": "unattributed",
+    "cpu-own": "this run",
+    "replicated": "all partitions have three durable replicas",
+    "s-below": "some have fewer",
+    "election": "a new leader",
+}
+"""What each kind of mark means. The legend has those that are drawn."""
 
 
 def load_chart(run: ReportedRun) -> Markup:
-    evidence, zones = run.evidence, _zones(run)
-    labels = {az: "all routes" if run.has_routes else run.zone_label(az) for az in zones}
+    zones = _zones(run)
     columns = _columns(run, zones)
-    drawing = charts.timeline(
-        columns,
-        run.axis,
-        _faults(run),
-        _phases(evidence.events, run.axis.end_s),
-        _redundancy(evidence.events, evidence.seconds),
-        [event["t"] for event in evidence.events if event.get("event") == "leader" and event.get("node")],
-        zones,
-        _alarms(run),
-        host=evidence.host,
-        labels=labels if run.plan.foreign else None,
-    )
+    timeline = _timeline(run, zones, columns)
     for column in columns:  # the tooltip prints these keys
-        column.zones = {labels[az]: share for az, share in column.zones.items()}
-    return html(
-        "sections/load-chart",
-        run=run,
-        drawing=Markup(drawing),
-        columns=msgspec.to_builtins(columns),
-        has_losses=any(column.lost for column in columns),
-    )
+        column.zones = {_load_label(run, az): share for az, share in column.zones.items()}
+    return html("sections/load-chart", run=run, drawing=timeline, columns=msgspec.to_builtins(columns))
+
+
+def _timeline(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin]) -> Timeline:
+    axis, events = run.axis, run.evidence.events
+    rows = [
+        *_phases(axis, events),
+        *_latency(axis, columns),
+        *_host(axis, run.evidence.host),
+        *_success_rates(run, zones, columns),
+        *_canaries(run, zones, columns),
+        *_redundancy(axis, events),
+    ]
+    drawn = {mark.kind.split()[-1] for lane in rows for mark in (*lane.bars, *lane.shapes)}
+    keys = [Key(kind, text) for kind, text in KEYS.items() if kind in drawn]
+    shades = [lanes.bar(axis, "shade", fault.injected_s or 0.0, fault.healed_s) for fault in run.injected]
+    return Timeline(rows, lanes.ticks(axis), shades, keys, title="The load and the canaries", axis=axis)
+
+
+def _load_label(run: ReportedRun, az: str) -> str:
+    if run.has_routes:
+        return "all routes"
+    return run.zone_label(az)
 
 
 def _zones(run: ReportedRun) -> list[str]:
@@ -75,23 +104,9 @@ def _losses(run: ReportedRun) -> list[tuple[float, int]]:
     return losses
 
 
-def _faults(run: ReportedRun) -> list[LabelledSpan]:
-    spans = []
-    for fault in run.injected:
-        label = f"{fault.name} ({fault.kind}, {wording.place_in(run.plan, fault.targets)})"
-        end_s = fault.healed_s or run.evidence.seconds
-        spans.append(LabelledSpan(label, fault.injected_s or 0.0, end_s, fault.kind, lasting=fault.healed_s is None))
-    return spans
-
-
-def _alarms(run: ReportedRun) -> list[LabelledSpan]:
-    end_s = run.evidence.seconds
-    return [LabelledSpan(alarm.name, alarm.fired_s, alarm.cleared_s or end_s, "alarm") for alarm in run.verdict.alarms]
-
-
-def _phases(events: Sequence[Event], end_s: float) -> list[LabelledSpan]:
+def _phases(axis: Axis, events: Sequence[Event]) -> Iterator[Lane]:
     begins_s: dict[str, float] = {}
-    spans = []
+    bars = []
     for event in events:
         if event.get("event") != "phase":
             continue
@@ -99,18 +114,87 @@ def _phases(events: Sequence[Event], end_s: float) -> list[LabelledSpan]:
         if event.get("state") == "begin":
             begins_s[name] = event["t"]
         elif name in begins_s:
-            spans.append(LabelledSpan(name, begins_s.pop(name), event["t"]))
-    spans += [LabelledSpan(name, begin_s, end_s) for name, begin_s in begins_s.items()]
-    return sorted(spans, key=lambda span: span.begin_s)
+            bars.append(lanes.bar(axis, "phase", begins_s.pop(name), event["t"], name))
+    bars += [lanes.bar(axis, "phase", begin_s, None, name) for name, begin_s in begins_s.items()]
+    if visible := [bar for bar in bars if bar.width]:
+        yield Lane("Phases", bars=visible)
 
 
-def _redundancy(events: Sequence[Event], end_s: float) -> list[LabelledSpan]:
+def _latency(axis: Axis, columns: Sequence[Bin]) -> Iterator[Lane]:
+    width_s = columns[1].begin_s - columns[0].begin_s
+    answered = [column for column in columns if column.p50 and column.p99]
+    if not answered:
+        return
+    medians = [(column.begin_s + width_s / 2, column.p50 or 0.0) for column in answered]
+    slowest = [(column.begin_s + width_s / 2, column.p99 or 0.0) for column in answered]
+    shapes, scale = lanes.lines(axis, [medians, slowest], logarithmic=True, step_s=width_s)
+    yield Lane("Latency", "tall", shapes=shapes, note="counted from the intended send time", levels=scale.levels("ms"))
+
+
+def _host(axis: Axis, samples: Sequence[HostSample]) -> Iterator[Lane]:
+    """The host's CPU use, stacked, with the share that can affect the verdict at the bottom."""
+    if not samples:
+        return
+    # Each layer is drawn from the bottom, over the taller one before it.
+    layers = {
+        "cpu-own": [sample.other + sample.steal + sample.unattributed + sample.own for sample in samples],
+        "cpu-unattributed": [sample.other + sample.steal + sample.unattributed for sample in samples],
+        "cpu-other": [sample.other + sample.steal for sample in samples],
+    }
+    shapes = []
+    for kind, shares in layers.items():
+        path = f"M{100 * axis.share(samples[0].begin_s):.2f} 100"
+        for sample, share in zip(samples, shares, strict=True):
+            path += f"V{100 * (1 - min(share, 1.0)):.1f}H{100 * axis.share(sample.end_s):.2f}"
+        shapes.append(Shape(kind, f"{path}V100z"))
+    note = f"the line is the limit for other work, {whole_percent(SHARE_MAX)}"
+    yield Lane("CPU of the host", "plot host", shapes=shapes, note=note, levels=[Level(100 * SHARE_MAX, "")])
+
+
+def _success_rates(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin]) -> Iterator[Lane]:
+    if not any(column.has_load for column in columns):
+        return
+    for az in zones:
+        name = f"Clients in zone {az}"
+        if run.plan.foreign:
+            name = capitalised(f"{run.noun}s to {_load_label(run, az)}")
+        yield Lane(name, bars=_strip(run.axis, [(column.begin_s, column.zones.get(az)) for column in columns]))
+
+
+def _canaries(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin]) -> Iterator[Lane]:
+    if not any(column.canaries for column in columns):
+        return
+    for az in zones:
+        endpoint = f"router {az}"
+        if run.plan.foreign:
+            endpoint = run.zone_label(az)
+        shares = [(column.begin_s, column.canaries.get(az)) for column in columns]
+        yield Lane(f"Canaries through {endpoint}", bars=_strip(run.axis, shares))
+
+
+def _strip(axis: Axis, shares: Sequence[tuple[float, float | None]]) -> list[Bar]:
+    """One bar for each run of columns whose success rates have the same colour."""
+    runs = groupby(shares, key=lambda column: charts.share_class(column[1]))
+    begins = [(next(columns)[0], kind) for kind, columns in runs]
+    ends_s = [*(begin_s for begin_s, _ in begins[1:]), axis.end_s]
+    return [lanes.bar(axis, kind, begin_s, end_s) for (begin_s, kind), end_s in zip(begins, ends_s, strict=True)]
+
+
+def _redundancy(axis: Axis, events: Sequence[Event]) -> Iterator[Lane]:
     states = [event for event in events if event.get("event") == "redundancy"]
-    spans = []
-    for state, following in pairwise([*states, {"t": end_s}]):
-        label, css = "all partitions have three replicas", "s-full"
+    bars = []
+    for state, following in pairwise([*states, {"t": axis.end_s}]):
+        kind, tip = "replicated", KEYS["replicated"]
         if not state.get("full"):
             below, groups = state.get("below", "?"), state.get("groups", "?")
-            label, css = f"{below} of {groups} partitions have fewer than three replicas", "s-below"
-        spans.append(LabelledSpan(label, state["t"], following["t"], css))
-    return spans
+            kind, tip = "s-below", f"{below} of {groups} partitions have fewer than three replicas"
+        bar = lanes.bar(axis, kind, state["t"], following["t"])
+        if bar.width:
+            bars.append(bar._replace(tip=tip))
+    for event in events:
+        if event.get("event") == "leader" and event.get("node") and axis.begin_s <= event["t"] <= axis.end_s:
+            bars.append(lanes.bar(axis, "election", event["t"], event["t"])._replace(tip=f"{event['node']} leads"))
+    if states:
+        yield Lane("Redundancy", bars=bars)
+    elif bars:
+        yield Lane("New leaders", bars=bars, note="redundancy was not observed")

@@ -68,8 +68,8 @@ class _Overview:
         wrong = [*self._findings(), *self._probes()]
         rows = [*self._faults(), *self._load(), *wrong]
         if not wrong:
-            rows += [*self._longest_wait(), *self._alarms()]
-        rows += [*self._busy_host(), *self._leaders()]
+            rows += self._longest_wait()
+        rows += [*self._alarms(), *self._busy_host(), *self._leaders()]
         remarks = self._remarks() if with_logs else []
         if remarks:
             rows.append(Lane("Unusual log lines", bars=lanes.numbered(self._axis, remarks)))
@@ -149,7 +149,8 @@ class _Overview:
             "skipped": "not sent",
         }
         self._keys += [Key(shape.kind, words[shape.kind]) for shape in shapes]
-        yield Lane(f"{self._run.noun.capitalize()}s", "plot", shapes=shapes, note="by when they were due")
+        most = max(second.sent + second.skipped for second in self._run.seconds)
+        yield Lane(f"{self._run.noun.capitalize()}s", "plot", shapes=shapes, note=f"up to {most:,} due in a second")
 
     def _column_of(self, at_s: float) -> float:
         return at_s - (at_s - self._axis.begin_s) % self._step_s

@@ -90,7 +90,7 @@ def test_opens_clean_and_fits(browser: Any, failed_report: Path, width: int, sch
 def test_the_first_screen_has_the_violation_and_its_timeline(browser: Any, failed_report: Path) -> None:
     page, _ = open_page(browser, failed_report, 1400)
     for part in (".headline", ".setting", ".story", ".lanes"):
-        box = page.locator(part).bounding_box()
+        box = page.locator(part).first.bounding_box()
         assert box["y"] + box["height"] <= 900, part
     page.close()
 
@@ -157,7 +157,7 @@ def test_a_faults_chain_runs_across_a_screen_and_down_a_phone(browser: Any, fail
 def test_mouse_and_theme(browser: Any, failed_report: Path) -> None:
     page, trouble = open_page(browser, failed_report, unfolded=True)
     assert not page.locator(".tip").is_visible()
-    chart = page.locator("svg.timeline")
+    chart = page.locator("#load .lane.tall .track")
     chart.scroll_into_view_if_needed()
     box = chart.bounding_box()
     page.mouse.move(box["x"] + box["width"] * 0.5, box["y"] + 120)
@@ -191,11 +191,10 @@ def test_on_paper_it_is_black_on_white_with_the_colours_that_mean_something(
     page, _ = open_page(browser, failed_report, scheme=scheme)
     page.evaluate("theme => { document.documentElement.dataset.theme = theme; }", scheme)
     page.emulate_media(media="print", color_scheme=scheme)
-    for part in ("body", "h1", ".headline", ".tile .figure", ".note", "td", "svg .tick"):
-        colour = page.evaluate("s => { const c = getComputedStyle(document.querySelector(s)); "
-                               "return s.startsWith('svg') ? c.fill : c.color; }", part)  # fmt: skip
+    for part in ("body", "h1", ".headline", ".tile .figure", ".note", "td", ".tick"):
+        colour = page.evaluate("s => getComputedStyle(document.querySelector(s)).color", part)
         assert contrast(colour, "rgb(255, 255, 255)") >= 4.5, part
-    for part in (".badge", ".legend i.bar.good", ".pill"):
+    for part in (".badge", ".legend i.good", ".pill"):
         assert page.evaluate("s => getComputedStyle(document.querySelector(s)).printColorAdjust", part) == "exact"
     page.close()
 
@@ -211,11 +210,13 @@ def test_no_paper_stays_half_empty(browser: Any, failed_report: Path) -> None:
     page.close()
 
 
-def test_a_phone_shows_that_the_drawing_goes_on(browser: Any, failed_report: Path) -> None:
+def test_a_phone_shows_that_the_drawing_goes_on(browser: Any) -> None:
+    drawn = timeline([Bin(0, sent=10, good=10)], Axis(0, 10), [], [], [], ["a"])
     hint = "getComputedStyle(document.querySelector('.chart'), '::before').content"
     wider = "(() => { const c = document.querySelector('.chart'); return c.scrollWidth > c.clientWidth; })()"
     for width, scrolls in ((390, True), (700, True), (701, False), (1200, False)):
-        page, _ = open_page(browser, failed_report, width, unfolded=True)
+        page = browser.new_page(viewport={"width": width, "height": 900})
+        page.set_content(f"<style>{style('report.css')}</style><div class=chart>{drawn}</div>")
         assert page.evaluate(wider) == scrolls
         assert ("scrolls sideways" in page.evaluate(hint)) == scrolls
         page.close()
@@ -229,7 +230,7 @@ def test_no_fault_runs_through_the_name_of_another(browser: Any) -> None:
     ]
     columns = [Bin(second, sent=10, good=10, p50=2, p99=9, canaries={"a": 1.0}) for second in range(100)]
     alarms = [LabelledSpan("cfa-zone-a", 30, 50, "alarm")]
-    drawn = timeline(columns, Axis(0, 100), faults, [], [], [], ["a"], alarms)
+    drawn = timeline(columns, Axis(0, 100), faults, [], [], ["a"], alarms)
     page = browser.new_page(viewport={"width": 1200, "height": 900})
     page.set_content(f"<style>{style('report.css')}</style><div class=chart>{drawn}</div>")
     through = page.evaluate("""() => {
@@ -249,18 +250,6 @@ def test_no_fault_runs_through_the_name_of_another(browser: Any) -> None:
       });
       return bad; }""")
     assert through == []
-    page.close()
-
-
-def test_labels_of_the_timeline_do_not_collide(browser: Any, failed_report: Path) -> None:
-    """No two texts of the drawing overlap: at a glance is how this page is read."""
-    page, _ = open_page(browser, failed_report, unfolded=True)
-    boxes = page.evaluate("""[...document.querySelectorAll('svg.timeline text')].map(t => {
-        const b = t.getBBox(); return [t.textContent, b.x, b.y, b.width, b.height]; })""")
-    for n, (text, x, y, width, height) in enumerate(boxes):
-        for other, x2, y2, width2, height2 in boxes[n + 1 :]:
-            apart = x + width <= x2 or x2 + width2 <= x or y + height <= y2 + 1 or y2 + height2 <= y + 1
-            assert apart, f"{text!r} over {other!r}"
     page.close()
 
 

@@ -1,4 +1,4 @@
-"""The detailed charts of the report and the live page, as SVG.
+"""The live page's charts as SVG, and the axis and columns that they share with the report's timelines.
 
 They are plain strings with classes. Colours and fonts come from the page's style sheet, so that dark and light need no
 second drawing. All text that comes from a run is escaped here.

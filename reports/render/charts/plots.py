@@ -1,4 +1,4 @@
-"""Draws the throughput, latency and host CPU panels of the report's timeline chart, which have a vertical scale."""
+"""Draws the throughput and latency panels of the live page's chart, which have a vertical scale."""
 
 from __future__ import annotations
 
@@ -6,13 +6,10 @@ import math
 from collections.abc import Sequence
 from itertools import groupby
 
-from reports.phrases import whole_percent
-from reports.pressure import SHARE_MAX
 from reports.render.charts.columns import OUTCOMES, Bin
 from reports.render.charts.svg import PLOT_WIDTH, Axis, grid_line, nice_ceiling, title
-from reports.rundir.host import HostSample
 
-THROUGHPUT_HEIGHT, LATENCY_HEIGHT, HOST_HEIGHT = 150, 120, 60
+THROUGHPUT_HEIGHT, LATENCY_HEIGHT = 150, 120
 BAR_GAP = 0.6
 BAR_HEIGHT_MIN = 0.8
 """One failure among thousands must still show."""
@@ -95,26 +92,3 @@ def _milliseconds(value: float) -> str:
     if value >= 1000:
         return f"{value / 1000:g} s"
     return f"{value:g} ms"
-
-
-def host(samples: Sequence[HostSample], axis: Axis, y: float) -> str:
-    """The host's CPU use, stacked, with the share that can affect the verdict at the bottom."""
-    note = f"from the bottom: other processes and steal time (limit {whole_percent(SHARE_MAX)}), unattributed, this run"
-    parts = [title(y, "CPU of the host", note)]
-    # Each layer is drawn from the bottom, over the taller one before it.
-    layers = {
-        "good": [sample.other + sample.steal + sample.unattributed + sample.own for sample in samples],
-        "skipped": [sample.other + sample.steal + sample.unattributed for sample in samples],
-        "failed": [sample.other + sample.steal for sample in samples],
-    }
-
-    def y_of(share: float) -> float:
-        return y + HOST_HEIGHT * (1 - min(share, 1.0))
-
-    left, bottom = axis.x(samples[0].begin_s), y_of(0)
-    for css, shares in layers.items():
-        steps = [f"V{y_of(share):.1f}H{axis.x(sample.end_s):g}" for sample, share in zip(samples, shares, strict=True)]
-        parts.append(f'<path class="bar {css}" d="M{left:g} {bottom:g}{"".join(steps)}V{bottom:g}z"/>')
-    for share in (0.0, SHARE_MAX, 1.0):
-        parts.append(grid_line(y_of(share), whole_percent(share)))
-    return "".join(parts)

@@ -1,23 +1,21 @@
-"""Draws a run's phases and faults as labelled periods above the report's timeline chart, and shades the faults."""
+"""Draws a run's faults as labelled periods above the live page's chart, and shades them in it."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from html import escape
 from typing import NamedTuple
 
 from reports.render.charts.svg import LETTER, RIGHT, WIDTH, Axis, text
 
 LABEL_ROW = 20
 LABEL_GAP = 10
-PHASE_LETTER = 6.5
 BAR_WIDTH_MIN = 2
 
 
 @dataclass(frozen=True, slots=True)
 class LabelledSpan:
-    """A period with a label, such as a fault or a phase."""
+    """A period with a label, such as a fault or an alarm."""
 
     label: str
     begin_s: float
@@ -91,19 +89,3 @@ def fault(label: FaultLabel, plots: Sequence[Plot]) -> str:
         name = text(begin, y + 10, label.fault.label, "fault-label")
     bar = f'<rect x="{begin:g}" y="{y + 14}" width="{end - begin:.1f}" height="3"/>'
     return f'<g class="fault"><path class="shade" d="{shade}"/><path class="edge" d="{edges}"/>{bar}{name}</g>'
-
-
-def phases(spans: Sequence[LabelledSpan], axis: Axis) -> str:
-    parts = []
-    for number, phase in enumerate(spans):
-        begin, end = axis.x(phase.begin_s), axis.x(phase.end_s)
-        width = end - begin
-        if width < 1:
-            continue
-        parts.append(
-            f'<rect class="phase p{number % 2}" x="{begin:g}" y="2" width="{width:.1f}" height="14">'
-            f"<title>{escape(phase.label)}</title></rect>"
-        )
-        if width > PHASE_LETTER * len(phase.label) + 8:
-            parts.append(text((begin + end) / 2, 12.5, phase.label, "phase-label", "middle"))
-    return "".join(parts)

@@ -1,4 +1,4 @@
-"""The timeline chart: throughput, latency, success rates and redundancy over one axis, with faults shaded in all."""
+"""The live page's chart: throughput, latency, success rates and redundancy over one axis, with faults shaded."""
 
 from __future__ import annotations
 
@@ -8,9 +8,8 @@ from reports.render.charts import plots, spans, strips
 from reports.render.charts.columns import Bin
 from reports.render.charts.spans import LabelledSpan, Plot
 from reports.render.charts.svg import HATCH, LEFT, RIGHT, WIDTH, Axis, time_axis, title
-from reports.rundir.host import HostSample
 
-PHASES_HEIGHT = 42
+TOP_MARGIN = 42
 PANEL_GAP = 34
 AXIS_HEIGHT = 26
 LOAD_LATENCY = "median and 99th percentile, counted from the intended send time, logarithmic"
@@ -36,14 +35,12 @@ def timeline(
     columns: Sequence[Bin],
     axis: Axis,
     faults: Sequence[LabelledSpan],
-    phases: Sequence[LabelledSpan],
     redundancy: Sequence[LabelledSpan],
     leaders: Sequence[float],
     zones: Sequence[str],
     alarms: Sequence[LabelledSpan] = (),
     *,
     apart: bool = False,
-    host: Sequence[HostSample] = (),
     labels: Mapping[str, str] | None = None,
 ) -> str:
     """Render the chart as SVG. With ``apart``, the zones are independent endpoints.
@@ -51,7 +48,7 @@ def timeline(
     ``labels`` names the row of each zone of an external system, which has no routers and no clients in zones.
     """
     fault_labels = spans.lay_out(faults, axis)
-    top = PHASES_HEIGHT + spans.height_of(fault_labels)
+    top = TOP_MARGIN + spans.height_of(fault_labels)
     panels = _Panels(top)
     has_load = any(column.has_load for column in columns)
     if has_load:
@@ -59,8 +56,6 @@ def timeline(
         panels.add(plots.latency(columns, axis, panels.y, LOAD_LATENCY), plots.LATENCY_HEIGHT)
     elif any(column.p50 is not None for column in columns):
         panels.add(plots.latency(columns, axis, panels.y, CANARY_LATENCY), plots.LATENCY_HEIGHT)
-    if host:
-        panels.add(plots.host(host, axis, panels.y), plots.HOST_HEIGHT)
     if has_load:
         panels.add(_success_rates(columns, axis, panels.y, zones, labels), strips.height_of(len(zones)))
     if any(column.canaries for column in columns):
@@ -72,11 +67,9 @@ def timeline(
         panels.add(strips.redundancy(redundancy, leaders, axis, panels.y), strips.STRIP, 10)
     parts = [
         HATCH,
-        spans.phases(phases, axis),
         *(spans.fault(label, panels.plots) for label in fault_labels),
         *panels.drawings,
         time_axis(axis, panels.y),
-        f'<line class="cursor" x1="0" x2="0" y1="{top}" y2="{panels.y:g}"/>',
     ]
     return (
         f'<svg class="timeline" viewBox="0 0 {WIDTH} {panels.y + AXIS_HEIGHT:g}" role="img" '

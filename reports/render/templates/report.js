@@ -14,12 +14,11 @@
   }
   addEventListener("hashchange", unfold);
   unfold();
-  var svg = document.querySelector("svg.timeline"), tip = document.querySelector(".tip");
-  if (!svg || !tip) { return; }
-  var columns = JSON.parse(document.getElementById("columns").textContent), cursor = svg.querySelector(".cursor");
-  var begin = +svg.dataset.begin, end = +svg.dataset.end, left = +svg.dataset.left, right = +svg.dataset.right;
-  var width = columns.length > 1 ? columns[1].begin_s - columns[0].begin_s : 1;
-  var unknown = document.querySelector("#load-legend .unknown").parentNode.textContent;
+  var tip = document.querySelector(".tip");
+  if (!tip) { return; }
+  document.body.append(tip);  // out of its section, which may be folded
+  var columns = JSON.parse(document.getElementById("columns").textContent), unknown = tip.dataset.unknown;
+  var width = columns[1].begin_s - columns[0].begin_s;
   function ms(value) { return value === null ? "no answer" : value >= 1000 ? (value / 1000).toFixed(2) + " s" : value.toFixed(1) + " ms"; }
   function text(c) {
     var lines = [c.begin_s + " s", Math.round(c.good) + " good/s"];
@@ -37,18 +36,22 @@
     });
     return lines.join("\n");
   }
-  function hide() { tip.hidden = true; cursor.style.visibility = "hidden"; }
-  svg.addEventListener("mouseleave", hide);
-  svg.addEventListener("mousemove", function (event) {
-    var box = svg.getBoundingClientRect(), scale = svg.viewBox.baseVal.width / box.width;
-    var x = (event.clientX - box.left) * scale, t = begin + (x - left) / (right - left) * (end - begin);
-    var column = columns[Math.floor((t - begin) / width)];
-    if (x < left || x > right || !column) { hide(); return; }
+  function follow(event) {
+    var track = event.target.closest(".track"), axis = event.currentTarget.dataset;
+    tip.hidden = true;
+    // A bar with a tooltip of its own has the word.
+    if (!track || event.target.closest("[title]")?.title) { return; }
+    var box = track.getBoundingClientRect(), t = +axis.begin + (event.clientX - box.left) / box.width * (axis.end - axis.begin);
+    var column = columns[Math.floor((t - columns[0].begin_s) / width)];
+    if (!column) { return; }
     tip.textContent = text(column);
     tip.hidden = false;
-    cursor.setAttribute("x1", x); cursor.setAttribute("x2", x); cursor.style.visibility = "visible";
-    var room = box.width - (event.clientX - box.left);
-    tip.style.left = (event.clientX - box.left + (room < 190 ? -tip.offsetWidth - 14 : 14)) + "px";
-    tip.style.top = (event.clientY - box.top - 20) + "px";
+    var fits = event.clientX + tip.offsetWidth + 14 < root.clientWidth;
+    tip.style.left = Math.max(0, event.pageX + (fits ? 14 : -tip.offsetWidth - 14)) + "px";
+    tip.style.top = (event.pageY - 20) + "px";
+  }
+  document.querySelectorAll(".lanes[data-begin]").forEach(function (timeline) {
+    timeline.addEventListener("mousemove", follow);
+    timeline.addEventListener("mouseleave", function () { tip.hidden = true; });
   });
 })();

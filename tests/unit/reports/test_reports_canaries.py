@@ -72,8 +72,8 @@ def test_an_alarm_that_flaps_has_one_sentence(run: RunDir) -> None:
 def test_the_page_draws_the_strip_and_the_alarms(run: RunDir) -> None:
     evidence = gather(run)
     page = render(evidence, judge(evidence))
-    assert "Canaries, by zone of the endpoint" in page
-    assert re.search(r'class="alarm"><rect [^>]*><title>cfa-availability', page)
+    assert "Canaries through router b" in page
+    assert "Alarm cfa-availability" in page
     assert "through the router of zone b" in page
 
 
@@ -86,7 +86,7 @@ def test_a_run_without_canaries_has_neither(tmp_path: Path) -> None:
     verdict = judge(evidence)
     assert verdict.canaries is None
     assert summarise([]) is None
-    assert "Canaries, by zone" not in render(evidence, verdict)
+    assert "Canaries through" not in render(evidence, verdict)
     # The events say that the zone was quiet; without a single probe that is hearsay.
     quiet = next(one for one in verdict.expect if one.name == "alarm cfa-zone-a stays quiet")
     assert quiet.result == "unknown"
@@ -151,8 +151,8 @@ def test_an_alarm_of_a_fault_that_never_came_proves_nothing() -> None:
 
 def test_the_name_of_an_alarm_is_escaped_and_stands_where_there_is_room() -> None:
     columns = [Bin(0.0, canaries={"a": 1.0}), Bin(1.0)]
-    early = timeline(columns, Axis(0, 100), [], [], [], [], ["a"], [LabelledSpan("<x>", 1.0, 5.0)])
-    late = timeline(columns, Axis(0, 100), [], [], [], [], ["a"], [LabelledSpan("<x>", 70.0, 75.0)])
+    early = timeline(columns, Axis(0, 100), [], [], [], ["a"], [LabelledSpan("<x>", 1.0, 5.0)])
+    late = timeline(columns, Axis(0, 100), [], [], [], ["a"], [LabelledSpan("<x>", 70.0, 75.0)])
     assert "<x>" not in early + late
     assert re.search(r'class="alarm-label" text-anchor="start"', early)
     assert re.search(r'class="alarm-label" text-anchor="end"', late)
@@ -161,7 +161,7 @@ def test_the_name_of_an_alarm_is_escaped_and_stands_where_there_is_room() -> Non
 def test_what_was_answered_late_stays_within_its_panel() -> None:
     """After an outage a second has more answers than requests; its column must not cover the caption."""
     columns = [Bin(0.0, sent=10, good=10), Bin(1.0, sent=10, good=40, failed=3, unknown=4, skipped=2)]
-    drawn = timeline(columns, Axis(0, 2), [], [], [], [], ["a"])
+    drawn = timeline(columns, Axis(0, 2), [], [], [], ["a"])
     caption = float(re.search(r'y="([\d.]+)" class="panel">Operations', drawn)[1])  # type: ignore[index]
     tops = [float(y) for y in re.findall(r'class="bar \w+" x="[\d.]+" y="([\d.]+)"', drawn)]
     assert len(tops) == 5

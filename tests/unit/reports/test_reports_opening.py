@@ -284,7 +284,7 @@ def test_a_chart_may_have_another_axis_than_time_and_count_in_powers_of_ten(day)
     (plot,) = timeline.lanes
     assert (timeline.across, timeline.ticks[-1].label, timeline.shades) == ("requests", "4,000", ())
     assert plot.levels == [(0, "1 ms"), (50, "10 ms"), (100, "100 ms")]
-    assert plot.shapes[0].path == "M25 84.9L100 0.0h0"
+    assert plot.shapes[0].path == "M25 84.9h0L100 0.0"
 
 
 def test_a_wrong_summary_of_a_plug_in_is_explained():

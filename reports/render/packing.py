@@ -1,6 +1,7 @@
 """Spreads labelled bars over the rows of a timeline, so that no bar or label covers another. Pure.
 
-Widths are per cent of the axis. A label gets only the free room beside its bar: on a narrow screen it is cut short.
+Widths are per cent of the axis. A label gets only the free room beside its bar. A phone has too little of that, and
+lists the labels below their row.
 """
 
 from __future__ import annotations
@@ -37,7 +38,12 @@ def packed(name: str, kind: str, bars: Sequence[Bar], note: str = "") -> list[La
     first, *others = [_with_captions(row) for row in rows[:ROWS_MAX]]
     for row in rows[ROWS_MAX:]:
         others[-1] += [place.bar for place in row]
-    return [Lane(name, kind, first, note=note), *(Lane("", f"{kind} continued", row) for row in others)]
+    lanes = [Lane(name, f"{kind} packed", first, note=note, text=_labels(first))]
+    return lanes + [Lane("", f"{kind} packed continued", row, text=_labels(row)) for row in others]
+
+
+def _labels(row: Sequence[Bar]) -> str:
+    return " · ".join(bar.label for bar in row if bar.label)
 
 
 def _place(bar: Bar) -> Place:

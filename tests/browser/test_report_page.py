@@ -254,6 +254,121 @@ def test_no_fault_runs_through_the_name_of_another(browser: Any) -> None:
 
 
 @pytest.fixture(scope="module")
+def busy_report(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Zone b is dark from 30 to 52 s, amid a dozen faults that overlap, last no time, or come at the very end."""
+    run = make_run(tmp_path_factory.mktemp("runs"), Shape(rate=30))
+    periods = {
+        "power-off": [(15, 20), (16, 19), (19.5, 19.6), (74, 75)],
+        "partition": [(22, 28), (27, 29), (56, 70)],
+        "bit-rot": [(60, 60), (60, 60), (60.5, 61), (75, 75)],
+    }
+    with run.event_log() as log:
+        for kind, spans in periods.items():
+            for number, (begin_s, end_s) in enumerate(spans):
+                fault = {"name": f"{kind} {number}", "fault_kind": kind, "targets": [f"storage-a{number % 2 + 1}"]}
+                for state, at_s in (("injected", begin_s), ("confirmed", begin_s), ("healed", end_s)):
+                    log.append("fault", boot_s=run.start_boot_s + at_s, state=state, **fault)
+    assert len(conclude(run).faults) == 12
+    return run.report
+
+
+COVERED = """() => {
+  const found = [];
+  for (const track of document.querySelectorAll('.lane.fault .track, .lane.time .track')) {
+    const parts = [...track.querySelectorAll('b')].map(bar => {
+      if (!bar.matches('.tick')) { return [bar.title, bar.getBoundingClientRect()]; }
+      const text = document.createRange();
+      text.selectNodeContents(bar.firstChild);
+      return [bar.title, text.getBoundingClientRect()]; });
+    parts.forEach(([name, a], n) => parts.slice(n + 1).forEach(([other, b]) => {
+      // An instant's bar is drawn 3 pixels wide, into the padding of its own label.
+      if (Math.min(a.right, b.right) - Math.max(a.left, b.left) > (name === other ? 3.5 : 0.5)) {
+        found.push([name, other]); } })); }
+  return found; }"""
+"""Pairs of bars or labels of which one covers the other."""
+
+
+@pytest.mark.parametrize("width", [1200, 390])
+def test_no_bar_or_label_of_a_dozen_faults_covers_another(browser: Any, busy_report: Path, width: int) -> None:
+    page, _ = open_page(browser, busy_report, width, unfolded=True)
+    assert page.locator("#replay b.fault").count() == 12
+    assert page.evaluate(COVERED) == []
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+    page.evaluate("document.querySelectorAll('b.fault').forEach(bar => { bar.style.width = '90%'; })")
+    assert page.evaluate(COVERED) != [], "this check can fail"
+    page.close()
+
+
+def replayed(page: Any) -> tuple[str, int]:
+    """The moment that the replay shows, and how many nodes are dark in it."""
+    return page.locator("#replay-time").inner_text(), page.locator("#replay .node.dark").count()
+
+
+def test_the_slider_moves_the_picture_and_the_timelines_cursor(browser: Any, busy_report: Path) -> None:
+    page, trouble = open_page(browser, busy_report)
+    assert replayed(page) == ("47.0 s", 7)
+    bar = page.locator("#replay b.fault[title^='power-off 0']")
+    slider = page.locator("#replay-slider")
+    slider.scroll_into_view_if_needed()
+    box, track = bar.bounding_box(), slider.bounding_box()
+    page.mouse.click(box["x"] + box["width"] / 2, track["y"] + track["height"] / 2)
+    assert replayed(page) == ("17.0 s", 2)
+    cursor = bar.evaluate("bar => parseFloat(getComputedStyle(bar.parentNode, '::after').left) - bar.offsetLeft")
+    assert cursor == pytest.approx(box["width"] * 2 / 5, abs=2)
+    assert trouble == []
+    page.close()
+
+
+def test_the_replay_works_by_keyboard(browser: Any, busy_report: Path) -> None:
+    page, trouble = open_page(browser, busy_report)
+    page.locator("#replay-play").focus()
+    for _ in range(3):
+        page.keyboard.press("Tab")
+    expected = [
+        ("Home", "12.0 s", 0),
+        ("ArrowRight", "13.0 s", 0),
+        ("PageUp", "15.0 s", 1),
+        ("PageUp", "16.0 s", 2),
+        ("ArrowLeft", "15.0 s", 1),
+        ("End", "77.0 s", 0),
+        ("PageDown", "75.0 s", 0),
+        ("PageDown", "74.0 s", 1),
+    ]
+    for key, moment, dark in expected:
+        page.keyboard.press(key)
+        assert replayed(page) == (moment, dark), key
+    assert page.locator("#replay-slider").get_attribute("aria-valuetext").startswith("74.0 s. Faults power-off 3")
+    page.get_by_role("button", name="Play").press("Enter")
+    playwright.expect(page.locator("#replay-time")).to_have_text("77.0 s", timeout=30_000)
+    playwright.expect(page.locator("#replay-play")).to_have_text("Play")
+    assert trouble == []
+    page.close()
+
+
+def test_the_telling_moment_is_printed_wherever_the_slider_is(browser: Any, busy_report: Path) -> None:
+    page, _ = open_page(browser, busy_report)
+    page.locator("#replay-slider").press("Home")
+    page.evaluate("""addEventListener('beforeprint', () => {
+        window.printed = document.querySelectorAll('#replay .node.dark').length; })""")
+    page.pdf()
+    assert page.evaluate("window.printed") == 7
+    assert replayed(page) == ("12.0 s", 0)
+    page.emulate_media(media="print")
+    assert page.locator("#replay-picture").is_visible()
+    assert not page.locator("#replay-slider").is_visible()
+    page.close()
+
+
+def test_without_scripts_the_still_picture_shows(browser: Any, busy_report: Path) -> None:
+    page = browser.new_page(java_script_enabled=False)
+    page.goto(busy_report.as_uri())
+    assert replayed(page) == ("47.0 s", 7)
+    assert page.locator("#replay .flag").is_visible()
+    assert not page.locator("#replay-slider").is_visible()
+    page.close()
+
+
+@pytest.fixture(scope="module")
 def trend(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A page over many runs with everything that one can have."""
     out = tmp_path_factory.mktemp("trend")

@@ -55,7 +55,7 @@ class Frame(NamedTuple):
 
 
 def changes_s(events: Sequence[Event], begin_s: float, end_s: float) -> list[float]:
-    """The moments at which a fault, a damage or an alarm began or ended. Of too many, an even sample."""
+    """The moments at which a fault, damage or an alarm began or ended. Of too many, an even sample."""
     times_s = set()
     for event in events:
         if event.get("state") in CHANGES.get(str(event.get("event")), ()) and begin_s <= event["t"] <= end_s:

@@ -16,6 +16,13 @@ POINTS_MAX = 600
 MARK_DISTANCE_MIN = 7.0
 COLUMN_HEIGHT_MIN = 7.0
 """In per cent of a plot: one failure among thousands must still show."""
+ROWS_MAX = 5
+LETTER = 0.9
+"""The width of a letter on a desktop's screen, in per cent of the axis, as are the next three."""
+LABEL_PADDING = 1.4
+LABEL_WIDTH_MAX = 40.0
+GAP = 1.0
+"""Between neighbours. An instant's bar fits into it, even on a phone."""
 
 
 class Bar(NamedTuple):
@@ -109,6 +116,15 @@ class Timeline(NamedTuple):
     """Given if it shows the time of the whole run, so that the replay can mark its moment."""
 
 
+class Place(NamedTuple):
+    """The stretch of a row that a bar takes together with its label. ``side`` is where the label stands."""
+
+    left: float
+    right: float
+    bar: Bar
+    side: str = "inside"
+
+
 def bar(axis: Axis, kind: str, begin_s: float, end_s: float | None, label: str = "") -> Bar:
     """Without an end, it lasts to that of the axis."""
     if end_s is None:
@@ -129,6 +145,64 @@ def numbered(axis: Axis, remarks: Sequence[Remark]) -> list[Bar]:
             groups.append((remark.at_s, []))
         groups[-1][1].append(number)
     return [mark(axis, "remark", at_s, ",".join(map(str, numbers))) for at_s, numbers in groups]
+
+
+def packed(name: str, kind: str, bars: Sequence[Bar], note: str = "") -> list[Lane]:
+    """Spread bars over as many lanes as they need, so that no bar or label covers another. The first has the name.
+
+    Too many bars keep only their tooltips. A phone has no room beside bars, and lists the labels below their row.
+    """
+    rows = _rows([_place(bar) for bar in bars])
+    if len(rows) > ROWS_MAX:
+        unlabelled = [bar._replace(label="", tip=bar.tip or bar.label) for bar in bars]
+        rows = _rows([Place(bar.left, bar.right, bar) for bar in unlabelled])
+    first, *others = [_with_captions(row) for row in rows[:ROWS_MAX]]
+    for row in rows[ROWS_MAX:]:
+        others[-1] += [place.bar for place in row]
+    lanes = [Lane(name, f"{kind} packed", first, note=note, text=_labels(first))]
+    return lanes + [Lane("", f"{kind} packed continued", row, text=_labels(row)) for row in others]
+
+
+def _labels(row: Sequence[Bar]) -> str:
+    return " · ".join(bar.label for bar in row if bar.label)
+
+
+def _place(bar: Bar) -> Place:
+    label_width = min(LETTER * len(bar.label) + LABEL_PADDING, LABEL_WIDTH_MAX)
+    if label_width <= bar.width:
+        return Place(bar.left, bar.right, bar)
+    if bar.right + label_width <= 100:
+        return Place(bar.left, bar.right + label_width, bar, "after")
+    return Place(bar.left - label_width, bar.right, bar, "before")
+
+
+def _rows(places: Sequence[Place]) -> list[list[Place]]:
+    """Each goes into the first row that has room for it."""
+    rows: list[list[Place]] = []
+    for place in sorted(places):
+        row = next((row for row in rows if row[-1].right + GAP <= place.left), None)
+        if row is None:
+            rows.append([place])
+        else:
+            row.append(place)
+    return rows
+
+
+def _with_captions(row: Sequence[Place]) -> list[Bar]:
+    """The bars of a row. A label beside its bar is a bar of its own, which reaches up to the next one."""
+    bars = []
+    limits = [*(place.left for place in row[1:]), 100.0]
+    for place, limit in zip(row, limits, strict=True):
+        bar = place.bar
+        if place.side == "inside":
+            bars.append(bar)
+            continue
+        left, right = bar.right, limit
+        if place.side == "before":
+            left, right = place.left, bar.left
+        caption = Bar(f"caption {place.side}", round(left, 2), round(right - left, 2), bar.label, bar.tip)
+        bars += [bar._replace(label="", tip=bar.tip or bar.label), caption]
+    return bars
 
 
 def ticks(axis: Axis) -> list[Bar]:

@@ -61,7 +61,8 @@ def _timeline(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin]) ->
         *_canaries(run, zones, columns),
         *_redundancy(axis, events),
     ]
-    drawn = {mark.kind.split()[-1] for lane in rows for mark in (*lane.bars, *lane.shapes)}
+    drawn = {bar.kind for lane in rows for bar in lane.bars}
+    drawn.update(shape.kind.removeprefix("series ") for lane in rows for shape in lane.shapes)
     keys = [Key(kind, text) for kind, text in KEYS.items() if kind in drawn]
     shades = [lanes.bar(axis, "shade", fault.injected_s or 0.0, fault.healed_s) for fault in run.injected]
     return Timeline(rows, lanes.ticks(axis), shades, keys, title="The load and the canaries", axis=axis)

@@ -18,8 +18,7 @@ from reports.phrases import capitalised, counted, latency, seconds
 from reports.pressure import HostPressure
 from reports.render import lanes, logs
 from reports.render.charts import Axis, nice_ceiling
-from reports.render.lanes import Key, Lane, Remark, Timeline
-from reports.render.packing import packed
+from reports.render.lanes import Key, Lane, Remark, Timeline, packed
 from reports.render.run import ReportedRun
 from reports.rundir import CheckResult, FaultRecord
 
@@ -27,7 +26,7 @@ COLUMNS_MAX = 120
 FAULT_LANES_MAX = 4
 FAULT_KINDS_MAX = 6
 LEADER_LANES_MAX = 3
-ALARM_LANES_MAX = 3
+ALARM_LANES_MAX = 4
 SERIES_MAX = 6
 COLOURS = 8
 """How many leaders the style sheet tells apart."""

@@ -14,7 +14,7 @@ from reports.render import alerts, availability, chain, checks, incident, ledger
 from reports.render.lanes import Timeline
 from reports.render.layout import Opening, Section, html, list_section, report, sheets
 from reports.render.opening import opening
-from reports.render.replay import has_nodes, replay
+from reports.render.picture.replay import has_nodes, replay
 from reports.render.run import ReportedRun
 from reports.rundir import Event, Verdict
 

@@ -41,3 +41,10 @@ def written(line: bytes, start: float) -> float:
         return float(entry["t"])
     took = 1.0 if "second" in entry else entry.get("ms", 0.0) / 1000
     return float(entry.get("boot", start)) - start + took
+
+
+def frames_in(report: str) -> dict[float, str]:
+    """The markup of each frame of a report's replay, by its moment, put together as its script does."""
+    film = msgspec.json.decode(report.partition('id="film">')[2].partition("</script>")[0])
+    frames = ["\n".join(film["lines"][number] for number in frame) for frame in film["frames"]]
+    return dict(zip(film["moments"], frames, strict=True))

@@ -2,5 +2,5 @@
 
 ``state`` is what a run's events have said so far, ``recent`` what its canaries saw in the last seconds, and ``zones``
 makes the picture of both, for the template ``picture.html.j2``. ``frames`` does so for the moments of a stored
-run. All are pure.
+run, and ``replay`` puts these into its report.
 """

@@ -11,7 +11,6 @@ from canaries.dashboard.server import Board
 from canaries.dashboard.source import Follower, ShownRun
 from chaos.cli import run as blackstart
 from tests.helpers import moments
-from tests.helpers.replays import frames_in
 
 PLAYBOOK = """
 version: 1
@@ -53,7 +52,7 @@ def test_at_ten_moments_and_more_the_replay_agrees_with_the_live_page(
     playbook.write_text(PLAYBOOK)
     assert blackstart(["run", str(playbook), "--runtime", "simulated", "--out", str(tmp_path / "runs")]) == 0
     (report,) = (tmp_path / "runs").glob("2*/report.html")
-    frames = frames_in(report.read_text())
+    frames = moments.frames_in(report.read_text())
     spread = list(frames)[:: len(frames) // 10]
     first_sights = [next(at_s for at_s, frame in frames.items() if shows(frame, sight)) for sight in SIGHTS]
 

@@ -12,14 +12,13 @@ import pytest
 from cluster.gameday.view import ClusterView
 from cluster.gameday.watch import Memory, tell
 from reports.judge import Evidence, gather, judge
-from reports.render.lanes import Bar
-from reports.render.packing import ROWS_MAX, packed
+from reports.render.lanes import ROWS_MAX, Bar, packed
 from reports.render.page import render
 from reports.render.picture.frames import changes_s, frames, most_telling
 from reports.render.picture.zones import NodeChip
 from reports.rundir import Event, NodeInfo, Plan, Probe, RunDir
 from reports.rundir.probes import ProbeLog
-from tests.helpers.replays import frames_in
+from tests.helpers.moments import frames_in
 from tests.helpers.report_runs import nodes
 
 

@@ -45,6 +45,14 @@ def test_requests_that_are_merely_under_way_are_not_overdue_and_one_zone_does_no
     assert (window.overdue, window.availability()) == (20, 0.8)
 
 
+def test_locusts_workers_add_to_the_open_loop_although_they_number_their_seconds_otherwise():
+    open_loop = [{"second": number, "az": "a", **second(ok=10).line()} for number in (50, 51)]
+    locust = [{"second": number, "az": "a", "source": "Locust a", **second(ok=30).line()} for number in (7, 8)]
+    locust[-1]["overdue"] = 20
+    window = LoadWindow([*open_loop, *locust])
+    assert (window.operations_per_second(), window.availability()) == (40, 0.8)
+
+
 def test_a_probe_may_take_as_long_as_its_timeout(monkeypatch):
     monkeypatch.setattr("chaos.engine.probes.outside.OutsideProbes._answer", lambda *_: None)
     probes = "steady-state-hypothesis: {probes: [{name: p, command: slow, timeout: 30s}]}\n"

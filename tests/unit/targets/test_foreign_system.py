@@ -291,6 +291,11 @@ def test_an_alarm_that_no_canary_could_raise_is_refused(play: Any, load: str, sa
     assert (code, said in text) == (2, True), text
 
 
+def test_a_playbooks_locustfile_is_never_turned_on_a_users_system(play: Any) -> None:
+    code, text = play("load: {urls: ['http://localhost/']}", more="load: {locustfile: shop}")
+    assert (code, "is for Blackstart's own database" in text) == (2, True), text
+
+
 LATE = """
 import pathlib, time, blackstart
 

@@ -45,4 +45,5 @@ expect:
   alarms:
     - {name: cfa-availability, within: 120s, clears-within: 60s}   # every canary through every router
     - {name: cfa-zone-b, within: 120s, clears-within: 60s}         # through zone b's router
+  quiet: []                                                        # the scheduler may strike any zone
 report: {before: 8s, after: 12s}

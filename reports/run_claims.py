@@ -96,7 +96,8 @@ def _of_load(plan: Plan, draft: Verdict) -> Iterator[Claim]:
     load = draft.load
     # The floor and the skipped arrivals are the open loop's: a locustfile beside it must not make up for them.
     arrivals = load.operations - load.of_locustfile + load.skipped
-    offered = round((load.offered_per_second or 0.0) * arrivals / max(1, load.operations + load.skipped), 1)
+    locustfile_share = load.of_locustfile / max(1, load.operations + load.skipped)
+    offered = round((load.offered_per_second or 0.0) * (1 - locustfile_share), 1)
     if offered < plan.load.floor:
         why = f"the load offered {offered:g} operations/s, below its floor of {plan.load.floor:g}"
         yield Claim("load:offered", "untested", why, load.operations)

@@ -128,10 +128,10 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
     monkeypatch.setattr(game, "QUIESCE_S", 0.0)
 
-    def play(targets: str = "", method: str = "{action: human, prompt: p}", more: str = "") -> tuple[int, str]:
+    def play(targets="", method="{action: human, prompt: p}", more="", load="{users: 2}") -> tuple[int, str]:
         Path("t.yaml").write_text(f"compose: x\n{targets}")
         Path("p.yaml").write_text(
-            f"title: t\nload: {{users: 2}}\nreport: {{before: 0s, after: 3s}}\nmethod: [{method}]\n{more}"
+            f"title: t\nload: {load}\nreport: {{before: 0s, after: 3s}}\nmethod: [{method}]\n{more}"
         )
         return cli.run(["run", "p.yaml", "--targets", "t.yaml", "--no-human"]), "".join(capsys.readouterr())
 
@@ -292,7 +292,7 @@ def test_an_alarm_that_no_canary_could_raise_is_refused(play: Any, load: str, sa
 
 
 def test_a_playbooks_locustfile_is_never_turned_on_a_users_system(play: Any) -> None:
-    code, text = play("load: {urls: ['http://localhost/']}", more="load: {locustfile: shop}")
+    code, text = play("load: {urls: ['http://localhost/']}", load="{locustfile: shop}")
     assert (code, "is for Blackstart's own database" in text) == (2, True), text
 
 

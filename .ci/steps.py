@@ -122,7 +122,8 @@ STEPS = {
             8,
             slow("tests/e2e/test_locustfiles.py"),
             "cluster/gameday/{checks/shop.py,evidence/shop.py,locustfile} cluster/runtime/balancer.py "
-            "loadgen/dynamodb/{locust_files.py,locust_master.py,locust_worker.py} playbooks/locustfiles",
+            "loadgen/dynamodb/{locust_files.py,locust_master.py,locust_worker.py} playbooks/locustfiles "
+            "playbooks/plants/shop-blink.yaml",
         ),
         Step(
             "engines",

@@ -125,13 +125,22 @@ def put_all(send: Callable[..., Json], table: str, items: list[Json]) -> None:
             time.sleep(0.2)
 
 
+def await_table(client: Any, table: str) -> None:
+    client.get_waiter("table_exists").wait(TableName=table, WaiterConfig={"Delay": 1})
+
+
+def delete_table(client: Any, table: str) -> None:
+    await_table(client, table)  # one that is still being created cannot be deleted
+    client.delete_table(TableName=table)
+
+
 def open_shop(client: Any, prefix: str, closing: ExitStack) -> None:
     """Create and fill the tables. A table that exists is an error, so only the shop's own are ever deleted."""
     for name, definition in TABLES.items():
         client.create_table(TableName=f"{prefix}-{name}", BillingMode="PAY_PER_REQUEST", **definition)
-        closing.callback(client.delete_table, TableName=f"{prefix}-{name}")
+        closing.callback(delete_table, client, f"{prefix}-{name}")
     for name in TABLES:
-        client.get_waiter("table_exists").wait(TableName=f"{prefix}-{name}", WaiterConfig={"Delay": 1})
+        await_table(client, f"{prefix}-{name}")
     expiry = {"Enabled": True, "AttributeName": "expires"}
     client.update_time_to_live(TableName=f"{prefix}-carts", TimeToLiveSpecification=expiry)
     reviews = [review(sku, number) for sku in SKUS for number in range(3)]

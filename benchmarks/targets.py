@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 import urllib.request
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -267,13 +268,26 @@ class Blackstart:
             )
 
 
+def unpack(commit: str, directory: Path) -> None:
+    """Put a commit's files there, with its own entry points: the installed ones name modules that it lacks."""
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, capture_output=True).stdout
+    subprocess.run(["tar", "--extract"], input=archive, cwd=directory, check=True)
+    project = tomllib.loads((directory / "pyproject.toml").read_text())["project"]
+    lines = []
+    for group, points in project.get("entry-points", {}).items():
+        lines += [f"[{group}]", *(f"{name} = {value}" for name, value in points.items())]
+    metadata = directory / "blackstart.dist-info"
+    metadata.mkdir()
+    (metadata / "METADATA").write_text(f"Name: blackstart\nVersion: {project.get('version', '0')}\n")
+    (metadata / "entry_points.txt").write_text("\n".join(lines))
+
+
 @contextmanager
 def checkout_of(commit: str) -> Iterator[Path]:
     """A temporary directory with the files of a commit."""
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, capture_output=True).stdout
     with tempfile.TemporaryDirectory(prefix="blackstart-release-") as directory:
         os.chmod(directory, 0o755)  # nodes do not run as root
-        subprocess.run(["tar", "--extract"], input=archive, cwd=directory, check=True)
+        unpack(commit, Path(directory))
         yield Path(directory)
 
 

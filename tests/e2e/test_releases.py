@@ -19,6 +19,7 @@ import boto3
 import pytest
 from botocore.config import Config
 
+from benchmarks.targets import unpack
 from cluster.core.formats import NEWEST
 from cluster.sim.releases.pins import RELEASES
 from tests.helpers.blackstart import Blackstart, once_on, wait_until
@@ -55,8 +56,7 @@ def test_there_and_back_again(blackstart: Blackstart, release: str, batch: str) 
 def checkout_of(release: str, parent: Path) -> Path:
     checkout = parent / release
     checkout.mkdir()
-    files = subprocess.run(["git", "archive", release], cwd=ROOT, check=True, capture_output=True).stdout
-    subprocess.run(["tar", "-x"], cwd=checkout, input=files, check=True)
+    unpack(release, checkout)
     return checkout
 
 

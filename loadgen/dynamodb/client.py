@@ -38,6 +38,13 @@ class MaybeSent(Exception):
     """The request was sent, wholly or in part, and no proper answer came: the operation may have happened."""
 
 
+class ConnectionLost(MaybeSent):
+    """The endpoint reset or closed the connection in place of an answer."""
+
+    def __init__(self) -> None:
+        super().__init__("ConnectionLost")
+
+
 class Connection:
     """One keep-alive connection to one endpoint; opened on first use, dropped on any trouble."""
 
@@ -70,7 +77,7 @@ class Connection:
             raise MaybeSent("AnswerTimeout") from None
         except OSError:
             self.close()
-            raise MaybeSent("ConnectionLost") from None
+            raise ConnectionLost from None
         except BadResponse:
             self.close()
             raise MaybeSent("BadResponse") from None
@@ -168,18 +175,37 @@ def _checked(response: Response) -> Response:
 
 
 class LoadClient:
-    """The DynamoDB client of one simulated user, with a connection and a request signer for each endpoint."""
+    """The DynamoDB client of one simulated user, with a connection and a request signer for each endpoint.
 
-    __slots__ = ("_connections", "_signers")
+    An endpoint that lost power has forgotten all its connections without closing them. Clients that share their
+    ``losses`` reconnect once one of them has lost a connection, so that not each pays for the news with a request.
+    """
 
-    def __init__(self, addresses: tuple[Address, ...], signers: Sequence[Signer], timeouts: Timeouts) -> None:
+    __slots__ = ("_connections", "_known_losses", "_losses", "_signers")
+
+    def __init__(
+        self,
+        addresses: tuple[Address, ...],
+        signers: Sequence[Signer],
+        timeouts: Timeouts,
+        losses: list[int] | None = None,
+    ) -> None:
         self._connections = [Connection(address, timeouts) for address in addresses]
         self._signers = signers
+        self._losses = losses or [0] * len(addresses)
+        self._known_losses = list(self._losses)
 
     def call(self, endpoint: int, operation: str, body: bytes, lap: Lap = untimed) -> Response:
         """One DynamoDB call, such as ``GetItem``, at one endpoint. Raises :class:`NotSent` or :class:`MaybeSent`."""
         request = self._signers[endpoint].request(operation, body, time.time())
-        return self._connections[endpoint].exchange(request, lap)
+        if self._known_losses[endpoint] != self._losses[endpoint]:
+            self._known_losses[endpoint] = self._losses[endpoint]
+            self.hang_up(endpoint)
+        try:
+            return self._connections[endpoint].exchange(request, lap)
+        except ConnectionLost:
+            self._losses[endpoint] += 1
+            raise
 
     def hang_up(self, endpoint: int) -> None:
         """Close the connection; the next call reconnects."""

@@ -49,12 +49,13 @@ class RecordingCaller(LoadRecorder):
             retries=config.retries,
         )
         self.totals = LoadSecond()
+        self._losses = [0] * len(self.addresses)
         secret_key, session_token = config.secret()
         self._signers = signers_for(self.addresses, config.access_key, secret_key, config.region, session_token)
 
     def client(self) -> LoadClient:
         """Create a DynamoDB client with its own connections, for one simulated user."""
-        return LoadClient(self.addresses, self._signers, self.config.timeouts)
+        return LoadClient(self.addresses, self._signers, self.config.timeouts, self._losses)
 
     def perform(
         self, client: LoadClient, operation: PlannedOperation, intended_ns: int | None

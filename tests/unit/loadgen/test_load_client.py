@@ -123,6 +123,22 @@ def test_lost_torn_and_damaged_answers_may_have_happened(reply: bytes, reason: s
         client(port).call(0, "GetItem", BODY)
 
 
+def test_one_user_finds_out_for_all_that_an_endpoint_has_forgotten_its_connections() -> None:
+    def forget(connection: socket.socket) -> None:
+        read_request(connection)
+        connection.sendall(answer(b"{}"))
+        read_request(connection)
+
+    with scripted(forget) as port:
+        addresses, losses = (Address.of(f"http://127.0.0.1:{port}"),), [0]
+        signers = signers_for(addresses, "AK", "SK", "local-1")
+        first, second = (LoadClient(addresses, signers, Timeouts(20, 20), losses) for _ in range(2))
+        assert [user.call(0, "GetItem", BODY).status for user in (first, second)] == [200, 200]
+        with pytest.raises(MaybeSent, match="ConnectionLost"):
+            first.call(0, "GetItem", BODY)
+        assert second.call(0, "GetItem", BODY).status == 200
+
+
 def test_an_answer_in_pieces_is_put_together_and_its_checksum_holds() -> None:
     def serve(connection: socket.socket) -> None:
         read_request(connection)

@@ -45,6 +45,7 @@ expect:
   data: {lost: 0}
   alarms:
     - {name: cfa-availability, within: 120s, clears-within: 60s}   # every canary through every router
+    - {name: cfa-zone-a, within: 120s, clears-within: 60s}         # through the router in rack a1
     - {name: cfa-zone-b, within: 120s, clears-within: 60s}         # through zone b's router
   quiet: []                                                        # the scheduler may strike any zone
 report: {before: 8s, after: 12s}

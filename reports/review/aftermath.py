@@ -49,9 +49,10 @@ class Aftermath(NamedTuple):
 
 def aftermath(seconds: Sequence[Second], faults: Sequence[FaultRecord]) -> Aftermath:
     """Determine whether the load returned to its baseline after the last of the injected ``faults`` (at least one)."""
-    if lasting := [fault.name for fault in faults if fault.healed_s is None]:
+    if lasting := [fault.name for fault in faults if _ended_s(fault) is None]:
         return Aftermath("not known", f"'{lasting[0]}' lasted to the end of the run.")
-    began, lifted = min(fault.injected_s or 0.0 for fault in faults), max(fault.healed_s or 0.0 for fault in faults)
+    began = min(fault.injected_s or 0.0 for fault in faults)
+    lifted = max(_ended_s(fault) or 0.0 for fault in faults)
     # The end of the load cuts off the operations of its last second.
     busy = [(at, second) for at, second in enumerate(seconds[:-1]) if second.sent or second.skipped]
     before = [second for at, second in busy if at + 1 <= began]
@@ -81,6 +82,13 @@ def aftermath(seconds: Sequence[Second], faults: Sequence[FaultRecord]) -> After
         f"The load was {'again' if relapsed else 'still'} degraded when it ended, {watched} after the last fault had "
         f"ended. That is a metastable failure, or a recovery that takes longer than this run. {figures}",
     )
+
+
+def _ended_s(fault: FaultRecord) -> float | None:
+    """Damage to a disk is done in an instant. Its repair may come only with the scrub after the load."""
+    if fault.kind == "bit-rot":
+        return fault.injected_s
+    return fault.healed_s
 
 
 def _level(seconds: Sequence[Second]) -> Level:

@@ -60,6 +60,13 @@ def test_load_that_stays_degraded_is_told_from_load_that_recovers(after: str, st
     assert said in found.told
 
 
+def test_damage_that_waits_for_the_scrub_does_not_hide_the_recovery() -> None:
+    seconds = timeline([sent(at) for at in range(30)], {}, 0)
+    lasting = FaultRecord(name="lasting", kind="partition", targets=["n1"], injected_s=12.0)
+    assert aftermath(seconds, [FAULT, lasting]).state == "not known"
+    assert aftermath(seconds, [FAULT, msgspec.structs.replace(lasting, kind="bit-rot")]).state == "recovered"
+
+
 def test_who_felt_it() -> None:
     load = [
         sent(1, key="before", outcome="fail"),

@@ -15,6 +15,7 @@ load:
   users: 300           # enough to go on sending while some wait for a router without power
   floor: 40
   keys: 500
+  neighbours: {invoices: {partitions: 4}}   # written once: damage to busy pages is often overwritten before any read
 canaries: {interval: 500ms, window: 3s}
 steady-state-hypothesis:
   probes:
@@ -35,10 +36,11 @@ safety:
 method:
   - {name: the scheduler, action: random-power-off, targets: machines, at: 1s, for: 18s, with: {every: 5s, shortest: 2s, longest: 4s, at-once: 2}}
   - {name: rack a1 goes dark, action: power-off, targets: rack_a1, at: 24s, for: 8s, patience: 30s}
+  - {name: invoices are filed, action: surge, at: 46s, for: 5s, with: {table: invoices, profile: puts, rate: 60}}
   - {name: zone b goes dark, action: power-off, targets: zone_b, at: 54s, for: 15s, patience: 30s}
   - {name: a leader is cut off, action: partition, targets: leader, at: 82s, for: 8s, patience: 40s, with: {from: role=storage}}
-  - {name: a bit flips in a B-tree, action: bit-rot, targets: disk_a, at: 94s, patience: 40s, with: {place: btree, mode: bit-flip, of: load}}
-  - {name: a sector is misplaced, action: bit-rot, targets: disk_c, at: 96s, patience: 40s, with: {place: btree, mode: chunk-copy, of: load}}
+  - {name: a bit flips in a B-tree, action: bit-rot, targets: disk_a, at: 94s, patience: 40s, with: {place: btree, mode: bit-flip, of: invoices}}
+  - {name: a sector is misplaced, action: bit-rot, targets: disk_c, at: 96s, patience: 40s, with: {place: btree, mode: chunk-copy, of: invoices}}
   - {name: an archived segment rots, action: bit-rot, targets: archive, at: 98s, patience: 40s, with: {place: archive, mode: bit-flip}}
 expect:
   recovery: {writes: 20s, redundancy: 60s}

@@ -31,7 +31,7 @@ from reports.phrases import (
     whole_percent,
 )
 from reports.rehearsals import RESTORE_BACKUP, UPGRADE, wording_of
-from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
+from reports.rundir import Chain, CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict, shop
 from reports.rundir.history import REQUEST
 
 _VERBS = {
@@ -179,6 +179,8 @@ def unjudged(verdict: Verdict, plan: Plan, *, with_allowed: bool = True) -> list
     ``with_allowed`` includes the failed requests that a continuous probe has judged.
     """
     sentences = [] if _of_data(verdict) else ["No data was checked."]
+    if verdict.load.of_locustfile and _passed(verdict).keys().isdisjoint([JOURNEY, shop.ORDERS]):
+        sentences.append("Whatever the locustfile wrote was not validated.")
     sentences += _unnoticed(verdict)
     if verdict.incident is not None:  # whose impact is stated
         return sentences

@@ -54,7 +54,7 @@ PlaybookArgument = Annotated[
     str,
     typer.Argument(
         help="A playbook file, the name of one that comes with Blackstart, or what explore has saved. "
-        "Leave it out for the catalogue.",
+        "Without it, the error lists the catalogue.",
         callback=require_playbook,
         show_default=False,
     ),

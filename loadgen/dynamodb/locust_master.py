@@ -9,6 +9,7 @@ import os
 import time
 from collections import Counter
 from pathlib import Path
+from textwrap import shorten
 from typing import Any
 
 import gevent
@@ -113,7 +114,10 @@ def _row(entry: Any) -> TaskStatistics:
 
 
 def _most_frequent(counts: Counter[str]) -> list[Trouble]:
-    return [Trouble(text[:ERROR_CHARACTERS], count) for text, count in counts.most_common(TROUBLES_MAX)]
+    return [
+        Trouble(shorten(text, ERROR_CHARACTERS, placeholder=" ..."), count)
+        for text, count in counts.most_common(TROUBLES_MAX)
+    ]
 
 
 def supervise(environment: Any, **_: Any) -> None:

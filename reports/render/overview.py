@@ -22,6 +22,7 @@ from reports.render.lanes import Key, Lane, Remark, Timeline, packed
 from reports.render.run import ReportedRun
 from reports.rundir import CheckResult, FaultRecord
 
+KIND_NAMES = {"bit-rot": "Disk corruption"}
 COLUMNS_MAX = 120
 FAULT_LANES_MAX = 4
 FAULT_KINDS_MAX = 6
@@ -128,7 +129,7 @@ class _Overview:
             if fault.kind == kind:
                 place = wording.place_in(self._run.plan, fault.targets)
                 bars.append(self._fault_bar(fault, "fault", place)._replace(tip=f"{fault.name} ({place})"))
-        return packed(kind.capitalize(), "fault", bars, counted(len(bars), "fault"))
+        return packed(KIND_NAMES.get(kind, kind.capitalize()), "fault", bars, counted(len(bars), "fault"))
 
     def _load(self) -> Iterator[Lane]:
         counts: dict[str, Counter[float]] = {kind: Counter() for kind in ("good", "slow", "failed", "skipped")}
@@ -149,7 +150,10 @@ class _Overview:
         }
         self._keys += [Key(shape.kind, words[shape.kind]) for shape in shapes]
         most = max(second.sent + second.skipped for second in self._run.seconds)
-        yield Lane(f"{self._run.noun.capitalize()}s", "plot", shapes=shapes, note=f"up to {most:,} due in a second")
+        name = f"{self._run.noun.capitalize()}s"
+        if self._run.verdict.load.of_locustfile:
+            name += ", with Locust's"
+        yield Lane(name, "plot", shapes=shapes, note=f"up to {most:,} due in a second")
 
     def _column_of(self, at_s: float) -> float:
         return at_s - (at_s - self._axis.begin_s) % self._step_s

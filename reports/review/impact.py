@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from reports.metrics import is_good, is_slow
-from reports.rundir import Operation
+from reports.rundir import Operation, locust
 from reports.rundir.history import keys_of
 
 
@@ -60,6 +60,8 @@ def impact(
         if operation.answered_ns - start_ns < since_s * 1e9:
             continue
         table, keys = operation.table, keys_of(operation)
+        if table == locust.TABLE:  # its keys are the names of tasks, which Locust's own statistics have
+            keys = set()
         due_s, failed, slow = (operation.intended_ns - start_ns) / 1e9, not is_good(operation), is_slow(operation)
         partitions = {name for key in keys if (name := partition_of(table, key, due_s)) is not None}
         for felt in (

@@ -9,6 +9,9 @@ import msgspec
 from reports.rundir.history import Operation
 from reports.rundir.locust import TABLE
 
+ORDERS = "shop_orders"
+"""The name of the check that holds the orders against the checkouts."""
+
 
 class Order(msgspec.Struct, frozen=True, kw_only=True):
     order: str

@@ -70,6 +70,7 @@ def test_the_sound_shop_passes_its_checks_without_the_open_loop(blackstart):
     results = results_of(verdict)
     assert (verdict["verdict"], {results[name] for name in SHOP_CHECKS}) == ("passed", {"ok"}), verdict["why"]
     assert "durability" not in results
+    assert "not validated" not in verdict["why"][0]
     run = run_of(blackstart)
     statistics = run.read_locust()
     assert (statistics.workers, statistics.peak_users >= 50) == (3, True)
@@ -148,7 +149,8 @@ def test_a_request_that_hangs_counts_as_failed(blackstart):
 """
     slow = {"what": "slow", "operations": ["Scan"], "lag": "25s"}
     fault = {"action": "api-fault", "for": "12s", "with": slow}
-    verdict_of(blackstart, begin(blackstart, PREAMBLE + listing, fault, "role=router"))
+    verdict = verdict_of(blackstart, begin(blackstart, PREAMBLE + listing, fault, "role=router"))
+    assert "Whatever the locustfile wrote was not validated" in verdict["why"][0]
     failed = [it for it in read_history(run_of(blackstart).history)[0] if it.op == "request" and it.outcome != "ok"]
     assert len(failed) >= 6
 

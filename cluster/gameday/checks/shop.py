@@ -16,9 +16,9 @@ import msgspec
 from reports.checkers.evidence import Check, History, conclude, finding
 from reports.phrases import counted, every
 from reports.rundir import CheckResult, Finding, Operation, RunDir
-from reports.rundir.shop import Checkout, Order, Payment, ShopTables, checkouts_in
+from reports.rundir.shop import ORDERS, Checkout, Order, Payment, ShopTables, checkouts_in
 
-ORDERS, STOCK, RETRIES = "shop_orders", "shop_stock", "shop_retries"
+STOCK, RETRIES = "shop_stock", "shop_retries"
 NAMES = (ORDERS, STOCK, RETRIES)
 CONFIRMED_MIN = 100
 """Fewer confirmed orders have met too little of a game day to prove anything."""

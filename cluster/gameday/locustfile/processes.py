@@ -148,7 +148,10 @@ class LocustProcesses:
         if any(task.requests > task.failures for task in statistics.tasks):
             return None
         if statistics.errors:
-            return f"every request has failed, most often: {statistics.errors[0].text}"
+            failed = f"every request has failed, most often: {statistics.errors[0].text}"
+            if all(task.method.isupper() for task in statistics.tasks):  # as HttpUser reports them
+                return f"{failed}. Its host is a DynamoDB endpoint; for a web application, name it in a target file"
+            return failed
         hint = "a client that is not Locust's own must fire events.request"
         return f"it has reported no request in {FIRST_SUCCESS_S:g} s ({hint}); see {self._log('worker-*')}"
 

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from blackstart._shared.documents import source
+from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import InputError
 from chaos.playbook.load import PLAYBOOKS
 from chaos.systems.load import require_locust
@@ -23,8 +24,12 @@ NOWHERE = "http://127.0.0.1:1"
 
 
 def find(name: str, beside: Path | None = None) -> Path:
-    """A shipped locustfile by its bare name, or a path. Raises :class:`InputError`."""
-    return source.find(name, SHIPPED, "locustfile", beside, suffix=".py").resolve()
+    """A shipped locustfile by its bare name, or a path. Raises :class:`DocumentError`."""
+    try:
+        return source.find(name, SHIPPED, "locustfile", beside, suffix=".py").resolve()
+    except DocumentError as error:
+        hint = f"Give a path that begins at the playbook's folder, or 'shop' for {SHIPPED / 'shop.py'}."
+        raise DocumentError(error.file, error.problems, hint=hint) from None
 
 
 def is_shop(path: Path) -> bool:

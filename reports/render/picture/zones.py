@@ -152,7 +152,7 @@ class Picture:
         names = {node.name for node in nodes}
         faults = [fault for fault in self._faults if names.intersection(fault.targets)]
         if faults:
-            return [f"{fault.name}, for {self._since(fault.injected_s)}" for fault in faults[:FAULTS_SAID_MAX]]
+            return [f"{fault.name}, for {self._since(fault.injected_s)} so far" for fault in faults[:FAULTS_SAID_MAX]]
         if alarm is not None:
             return [f"alarm for {self._since(alarm.since_s)}"]
         return []

@@ -56,7 +56,7 @@ SHARED = """
     blackstart/{__init__.py,__main__.py,_shared,blocks.py,capabilities.py,change.py,checker.py,claims.py,client.py}
     blackstart/{errors.py,excuses.py,fault.py,faults.py,history.py,machine.py,nodes.py,options.py,plugins.py,py.typed}
     blackstart/{system.py,workload.py}
-    canaries/{__init__.py,alarms,conditions.py,config.py,driver.py,fleet.py,history,orders.py,port.py,probing.py}
+    canaries/{__init__.py,alarms,conditions.py,config.py,driver.py,fleet.py,history,orders.py,probing.py}
     canaries/{store.py,trouble.py,writer.py}
     chaos/{__init__.py,actions.py,broken_pipe.py,cli.py,commands,engine,errors.py,exits.py,plain_text.py,planning}
     chaos/playbook
@@ -202,13 +202,19 @@ STEPS = {
             slow("-n 3 tests/e2e/alerts"),
             "canaries/{journey_store.py,list_survey.py,rechecks.py,write_log.py} chaos/alerts reports/alerts",
         ),
+        Step(
+            "kinds",
+            4,
+            slow("-n 3 tests/e2e/kinds"),
+            "blackstart/prober.py canaries/{certificates.py,jobs,kinds,masking.py,memory.py}",
+        ),
         Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
         Step(
             "slow-units",
             7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
-            "benchmarks blackstart/{chaostoolkit.py,emulators.py,seed_files.py} cluster/{gameday/serve,serving.py} "
-            "canaries/{admission.py,dashboard,metrics,owner.py,page.py,promtool,rules,sources,status} "
+            "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,seed_files.py} cluster/{gameday/serve,serving.py} "
+            "canaries/{admission.py,dashboard,metrics,owner.py,promtool,rules,sources,status} "
             "reports/{histories,render}",
         ),
         Step("guides", 3, slow(f"-n 2 {GUIDES}", "slow and not docker"), "docs/{database,monitoring}"),

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from blackstart.history import Anomaly, Call, Model, Undecided
     from blackstart.machine import Machine
     from blackstart.options import Options
+    from blackstart.prober import ProbeFailed, Prober
     from blackstart.system import Chart, Summary, System
     from blackstart.workload import Completion, Workload, WorkloadSettings
 
@@ -41,6 +42,8 @@ __all__ = [
     "Node",
     "Options",
     "Power",
+    "ProbeFailed",
+    "Prober",
     "Replaced",
     "Result",
     "Spec",
@@ -65,6 +68,7 @@ _MODULES = (
     "capabilities",
     "options",
     "fault",
+    "prober",
 )
 
 

@@ -5,9 +5,11 @@ Blackstart's own database is registered in the same groups as other people's plu
 
 from __future__ import annotations
 
+import importlib
+import pkgutil
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from importlib import metadata, util
 from typing import Any, TypeVar
@@ -19,10 +21,25 @@ NAME_PATTERN = r"^[a-z][a-z0-9-]*\.[a-z][a-z0-9-]*$"
 """No built-in name has a dot, so a later release cannot collide with a plug-in."""
 
 
-def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] = ()) -> dict[str, Any]:
+def classes_in(package: str, base: type[Any], attribute: str) -> Iterator[Any]:
+    """The subclasses of ``base`` that a package's modules define, and that set ``attribute`` themselves."""
+    for module in pkgutil.iter_modules(importlib.import_module(package).__path__, f"{package}."):
+        for value in vars(importlib.import_module(module.name)).values():
+            is_subclass = isinstance(value, type) and issubclass(value, base)
+            if is_subclass and value.__module__ == module.name and attribute in vars(value):
+                yield value
+
+
+def plug_ins(
+    what: str,
+    bases: tuple[type[Any], ...],
+    attributes: Sequence[str] = (),
+    check: Callable[[Any], object] = lambda plug_in: None,
+) -> dict[str, Any]:
     """The classes in the entry point group ``blackstart.<what>s``, by their ``name``, except :func:`shipped` ones.
 
-    A broken plug-in is reported and left out, so that it cannot prevent a fault from being reverted.
+    A broken plug-in is reported and left out, so that it cannot prevent a fault from being reverted. ``check``
+    raises for one that is broken in another way.
     """
     found: dict[str, Any] = {}
     own = {point.value for point in _own_entry_points()}
@@ -34,6 +51,7 @@ def plug_ins(what: str, bases: tuple[type[Any], ...], attributes: Sequence[str] 
             _check(plug_in, bases, ("name", *attributes))
             if not re.fullmatch(NAME_PATTERN, plug_in.name):
                 raise ValueError(f"its name '{plug_in.name}' is not of the form vendor.{what}")
+            check(plug_in)
             if found.setdefault(plug_in.name, plug_in) is not plug_in:
                 raise ValueError(f"there is a {what} '{plug_in.name}' already")
         except Exception as error:

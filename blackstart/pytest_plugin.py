@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 if TYPE_CHECKING:
-    from blackstart.emulators import Emulators
+    from blackstart._shared.emulators import Emulators
     from blackstart.testing import Database, Server
 
 SETTING: Final = "blackstart"
@@ -164,7 +164,7 @@ def region_of(config: pytest.Config) -> str:
 
 
 def emulators_of(config: pytest.Config) -> Emulators:
-    from blackstart.emulators import Emulators
+    from blackstart._shared.emulators import Emulators
 
     if _emulators not in config.stash:
         patch = pytest.MonkeyPatch()

@@ -8,11 +8,13 @@ from __future__ import annotations
 import itertools
 import secrets
 import threading
+from collections.abc import Callable
 from typing import Final
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.workload import WorkloadSettings
-from canaries.orders import ClientOrders
+from canaries.admission import Admission
+from canaries.orders import Context, Writing
 from canaries.probing import Failure
 from canaries.store import Store
 from canaries.write_log import Write, WriteLog
@@ -22,6 +24,20 @@ from loadgen.plugin import ClientThread, load_client
 from reports.checkers.workloads.registry import DEFAULT, workload_named
 
 KEY_PREFIX: Final = "blackstart-canary-"
+
+
+class ClientOrders(Writing, frozen=True, kw_only=True):
+    """The orders for a data store that the canary writes to through a client."""
+
+    client: str
+    settings: dict[str, str] = {}
+    password: str | None = None
+
+    def start(self, context: Context) -> Callable[[], None]:
+        return Admission(self, context).round
+
+    def store(self, write_log: WriteLog, limit_s: float) -> ClientStore:
+        return ClientStore(self, write_log, limit_s)
 
 
 class ClientStore(Store):

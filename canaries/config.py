@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Literal
 
 import msgspec
 
@@ -29,6 +30,9 @@ UNRECORDED = ".unrecorded"
 UNJUDGED_S = 15.0
 RENEWED = ".renewed-"
 """Prefix, before the zone, of the file that delivers new credentials. The canary deletes the file."""
+
+ConditionKind = Literal["data-lost", "data-unreadable", "data-duplicated", "certificate-expires", "write-limit"]
+"""The alarm of an endpoint is called ``KIND-ENDPOINT``."""
 
 
 class CanaryConfigError(ValueError):
@@ -57,6 +61,8 @@ class Endpoint(msgspec.Struct, frozen=True):
     timeout_s: float = 0.0
     limit_s: float = 0.0
     """For a whole probe. Each of these three overrides the canary's, unless it is 0."""
+    conditions: tuple[ConditionKind, ...] = ()
+    """What its canary can find besides an outage. Each has an alarm."""
 
     def probed_with(self, operations: Iterable[str]) -> list[str]:
         """The kinds of probe that it gets from canaries which send these ``operations`` to DynamoDB."""

@@ -1,4 +1,4 @@
-"""The canary process that probes URLs, ports, journeys and clients: ``python -m canaries.driver --config FILE``.
+"""The canary process that probes all services but DynamoDB: ``python -m canaries.driver --config FILE``.
 
 It keeps the record of :mod:`canaries.dynamodb.driver`, so the same alarms judge it. Each service has a round in every
 interval. The rounds are spread evenly over it, and none waits for another.
@@ -14,22 +14,18 @@ import threading
 import time
 import traceback
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import ExitStack, nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
-
-import msgspec
+from typing import Any, NamedTuple
 
 from blackstart._shared.open_files import raise_open_files_limit
-from canaries.admission import Admission
 from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
-from canaries.orders import Page, Port, ServiceOrders
+from canaries.masking import masked
+from canaries.orders import Context, Service, ServiceOrders
 from canaries.owner import OwnerWatch
-from canaries.page import PageCanary
-from canaries.port import probe_port
-from canaries.probing import Recorder
+from canaries.probing import Failure, Recorder, excerpt
 from loadgen.arrivals import Arrivals, evenly
 from loadgen.loop import Lane, Loop, stop_on_sigterm
 from reports.rundir.clock import boot_s
@@ -54,22 +50,41 @@ RoundsOf = Callable[[CanaryConfig, Recorder, threading.Event, ExitStack], list[R
 
 
 def rounds_of(config: CanaryConfig, recorder: Recorder, stopping: threading.Event, closing: ExitStack) -> list[Round]:
-    orders = msgspec.json.decode(Path(config.credentials_file).read_bytes(), type=ServiceOrders)
+    orders = ServiceOrders.decoded(Path(config.credentials_file).read_bytes())
     endpoints = {endpoint.az: endpoint for endpoint in config.endpoints}
     rounds = []
+    shared: dict[Hashable, Any] = {}
     for service in orders.services:
         endpoint = endpoints[service.name]
         limit_s = endpoint.limit_s or config.limit_s
-        if isinstance(service, Page):
-            probe = PageCanary(service, endpoint, recorder, limit_s).round
-        elif isinstance(service, Port):
-            probe = partial(probe_port, service, endpoint, recorder, limit_s)
-        else:
-            writer = Admission(service, endpoint, Path(orders.write_logs), recorder, stopping, limit_s)
-            closing.callback(writer.close)
-            probe = writer.round
-        rounds.append(Round(probe, endpoint.interval_s or config.interval_s, limit_s))
+        context = Context(endpoint, recorder, limit_s, Path(orders.directory), stopping, closing, shared)
+        rounds.append(Round(round_of(service, context), endpoint.interval_s or config.interval_s, limit_s))
     return rounds
+
+
+def round_of(service: Service, context: Context) -> Callable[[], None]:
+    """A service's round. Whatever goes wrong in it is a failed probe, and ends no other service's."""
+    context.recorder.secrets[service.name] = service.secrets
+    try:
+        play_round = service.start(context)
+    except Exception as error:
+        return partial(_record_crash, error, context)
+
+    def guarded() -> None:
+        try:
+            play_round()
+        except Exception as error:
+            _record_crash(error, context)
+
+    return guarded
+
+
+def _record_crash(error: Exception, context: Context) -> None:
+    """Raises :class:`OSError` if it is the record that cannot be written."""
+    (op, _), *_ = context.endpoint.steps
+    with suppress(Failure), context.recorder.probe(context.endpoint, op):
+        said = masked(str(error), context.recorder.secrets[context.endpoint.az])
+        raise Failure("unknown", f"its check has crashed: {type(error).__name__}: {excerpt(said, ())}")
 
 
 def play(rounds: Sequence[Round], stopping: threading.Event) -> None:

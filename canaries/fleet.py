@@ -130,7 +130,7 @@ class CanaryFleet:
 
     def _start(self, az: str, launcher: Launcher) -> None:
         if self._services is not None and az == SERVICES:
-            replace_file(self._orders, msgspec.json.encode(self._services), mode=0o600)
+            replace_file(self._orders, self._services.encoded(), mode=0o600)
         else:
             write_credentials(self._secret, self._credentials)
         config = self.directory / f"{az}.json"
@@ -206,7 +206,7 @@ class CanaryFleet:
                     self._take_ready(az)
                 elif entry["event"] == "finished":
                     self.finished[az] = entry
-                elif entry["event"] in ("condition", "note"):
+                elif entry["event"] in ("condition", "note", "undecided"):
                     self.events.append(entry)
         return found
 

@@ -6,12 +6,13 @@ import hashlib
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 from blackstart.client import Invocation
-from canaries.orders import JourneyOrders
+from canaries.admission import Admission
+from canaries.orders import Context, Writing
 from canaries.probing import Failure, IdUnknown, Outcome, SessionExpired, excerpt
 from canaries.store import Listing, Store
 from canaries.write_log import Write, WriteLog
@@ -35,6 +36,20 @@ REFUSALS_MAX: Final = 5
 SETUP_AGAIN_S: Final = 600.0
 """After so many refused writes in a row the setup is sent again, but no more often: its user or token may be gone."""
 _FAILURES: Final[dict[type[Failed], type[Failure]]] = {SessionLost: SessionExpired, NotLookedUp: IdUnknown}
+
+
+class JourneyOrders(Writing, frozen=True, kw_only=True):
+    """The orders for an application that the canary writes to with a journey."""
+
+    source: str
+    text: str
+    variables: dict[str, str] = {}
+
+    def start(self, context: Context) -> Callable[[], None]:
+        return Admission(self, context).round
+
+    def store(self, write_log: WriteLog, limit_s: float) -> JourneyStore:
+        return JourneyStore(self, write_log, limit_s)
 
 
 class _User:

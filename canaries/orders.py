@@ -1,51 +1,63 @@
-"""The configuration of the canary for services other than DynamoDB.
+"""The orders of the canary for services other than DynamoDB: for each endpoint, what to probe and how.
 
-It has secrets, so it is on disk only until the canary has read it.
+They have secrets, so they are on disk only until the canary has read them.
 """
 
 from __future__ import annotations
 
+import pkgutil
+import threading
+from collections.abc import Callable, Hashable
+from contextlib import ExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
 import msgspec
 
-from blackstart._shared.web.tls import USUAL, Tls
+from canaries.config import Endpoint
+from canaries.probing import Recorder
+
+if TYPE_CHECKING:
+    from canaries.store import Store
+    from canaries.write_log import WriteLog
 
 
-class Page(msgspec.Struct, frozen=True, kw_only=True, tag=True):
-    """The settings for a URL that a canary requests: the request, and the status, headers and body that it expects."""
+class Context(NamedTuple):
+    """What the canary process gives to the probing of one endpoint."""
+
+    endpoint: Endpoint
+    recorder: Recorder
+    limit_s: float
+    """For a whole probe."""
+    directory: Path
+    """For what must survive a restart. It may not exist yet."""
+    stopping: threading.Event
+    closing: ExitStack
+    shared: dict[Hashable, Any]
+    """For what several endpoints use together, such as a listening socket."""
+
+
+class Service(msgspec.Struct, frozen=True, kw_only=True):
+    """The orders for one endpoint. Each kind of check has a subclass."""
+
+    is_passive: ClassVar[bool] = False
+    """Whether it sends nothing, and waits to be told."""
 
     name: str
-    url: str
-    method: str = "GET"
-    headers: dict[str, str] = {}
-    tls: Tls = USUAL
-    statuses: tuple[int, ...] = ()
-    """Empty for any of 2xx."""
-    body: str | None = None
-    wanted_headers: dict[str, str] = {}
-    certificate_s: float | None = None
-    """How long its certificate must still be valid; None for the default."""
-    sent_body: str | None = None
-    secrets: tuple[str, ...] = ()
-    """To be masked in its answers."""
     what: str = ""
     """What it writes where, in words; empty if it only reads."""
+    secrets: dict[str, str] = {}
+    """What no record may show, and what stands in its place."""
+
+    def start(self, context: Context) -> Callable[[], None]:
+        """The function that plays one round, and records its probes. Rounds may overlap."""
+        raise NotImplementedError
 
 
-class Port(msgspec.Struct, frozen=True, kw_only=True, tag=True):
-    """A TCP port that must accept connections."""
+class Writing(Service, frozen=True, kw_only=True):
+    """The orders for a service whose writes the canary records, and reads again."""
 
-    name: str
     host: str
-    port: int
-
-
-class Writing(msgspec.Struct, frozen=True, kw_only=True):
-    """The base of the settings for a service that the canary writes to."""
-
-    name: str
-    host: str
-    what: str
-    """What is written where, in words."""
     write_log: str
     """The file name of its write log."""
     ages_s: tuple[float, ...] = ()
@@ -54,29 +66,22 @@ class Writing(msgspec.Struct, frozen=True, kw_only=True):
     limit: int | None = None
     """How many writes may stay in the service for good."""
 
-
-class JourneyOrders(Writing, frozen=True, kw_only=True, tag=True):
-    """The settings for an application that the canary writes to with a journey."""
-
-    source: str
-    text: str
-    variables: dict[str, str] = {}
+    def store(self, write_log: WriteLog, limit_s: float) -> Store:
+        raise NotImplementedError
 
 
-class ClientOrders(Writing, frozen=True, kw_only=True, tag=True):
-    """The settings for a data store that the canary writes to through a client."""
-
-    client: str
-    settings: dict[str, str] = {}
-    password: str | None = None
-
-
-Service = Page | Port | JourneyOrders | ClientOrders
-
-
-class ServiceOrders(msgspec.Struct, frozen=True):
-    """All services that the canary is to probe, and the directory of their write logs."""
+class ServiceOrders(NamedTuple):
+    """All services that the canary is to probe, and the directory of what it keeps for them."""
 
     services: tuple[Service, ...]
-    write_logs: str
-    """Their directory."""
+    directory: str
+
+    def encoded(self) -> bytes:
+        """Each service names its class, so that the canary imports only the kinds that it needs."""
+        typed = [(f"{type(one).__module__}:{type(one).__name__}", one) for one in self.services]
+        return msgspec.json.encode((typed, self.directory))
+
+    @classmethod
+    def decoded(cls, data: bytes) -> ServiceOrders:
+        typed, directory = msgspec.json.decode(data, type=tuple[list[tuple[str, Any]], str])
+        return cls(tuple(msgspec.convert(fields, pkgutil.resolve_name(path)) for path, fields in typed), directory)

@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 import ssl
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, Protocol
 
 from blackstart._shared.credentials import redacted
-from canaries.conditions import Kind
-from canaries.config import CANARY, Endpoint
+from canaries.config import CANARY, ConditionKind, Endpoint
+from canaries.masking import masked
 from reports.rundir.clock import boot_s
-from reports.rundir.probes import Probe, ProbeLog, ProbeOp
+from reports.rundir.probes import Probe, ProbeOp
 
 Outcome = Literal["fail", "unknown", "wrong"]
 EXCERPT_BYTES: Final = 200
@@ -61,16 +61,22 @@ def network_failures(limit_s: float) -> Iterator[None]:
         raise Failure("fail", error.strerror or str(error)) from None
 
 
+class Log(Protocol):
+    def append(self, line: Probe | dict[str, Any], /) -> None: ...
+
+
 class Recorder:
     """Writes a canary's probes, conditions and events to its probe log. Thread-safe."""
 
-    def __init__(self, log: ProbeLog, az: str = CANARY) -> None:
+    def __init__(self, log: Log, az: str = CANARY) -> None:
         self.sent = 0
         self.good = 0
         self._log = log
         self._az = az
         self._lock = threading.Lock()
-        self._conditions: dict[tuple[str, Kind], str] = {}
+        self._conditions: dict[tuple[str, ConditionKind], str] = {}
+        self.secrets: dict[str, Mapping[str, str]] = {}
+        """By endpoint, what is masked in its records."""
 
     @contextmanager
     def probe(self, endpoint: Endpoint, op: ProbeOp, key: str = "") -> Iterator[dict[str, Any]]:
@@ -80,9 +86,9 @@ class Recorder:
         try:
             yield fields
         except Failure as failure:
-            fields.update(outcome=failure.outcome, error=str(failure), status=failure.status)
+            fields.update(outcome=failure.outcome, error=self._masked(endpoint.az, str(failure)), status=failure.status)
             if failure.answer:
-                fields["answer"] = failure.answer
+                fields["answer"] = self._masked(endpoint.az, failure.answer)
             self._record(endpoint, began_s, fields)
             raise
         self._record(endpoint, began_s, fields)
@@ -96,11 +102,22 @@ class Recorder:
             self.good += probe.good
             self._log.append(probe)
 
-    def condition(self, endpoint: str, kind: Kind, why: str) -> None:
+    def condition(self, endpoint: str, kind: ConditionKind, why: str) -> None:
         """Record that a condition holds, or with an empty ``why`` that it does not, unless that is known."""
         if self._conditions.get((endpoint, kind)) != why:
             self._conditions[endpoint, kind] = why
-            self.event("condition", endpoint=endpoint, kind=kind, why=why)
+            self.event("condition", endpoint=endpoint, kind=kind, why=self._masked(endpoint, why))
+
+    def undecided(self, endpoint: Endpoint) -> None:
+        """Record a round that counts neither as good nor as bad, so that the canary is not taken for silent."""
+        self.event("undecided", az=self._az, endpoint=endpoint.az)
+
+    def note(self, endpoint: str, text: str) -> None:
+        """Record a line for the monitor's log."""
+        self.event("note", text=self._masked(endpoint, text))
+
+    def _masked(self, endpoint: str, text: str) -> str:
+        return masked(text, self.secrets.get(endpoint, {}))
 
     def event(self, event: str, **fields: Any) -> None:
         with self._lock:

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from canaries.conditions import OF_DATA, Kind
-from canaries.config import Endpoint
+from canaries.conditions import OF_DATA
+from canaries.config import ConditionKind, Endpoint
 from canaries.list_survey import ListSurvey
 from canaries.orders import Writing
 from canaries.probing import Failure, Recorder
@@ -226,7 +226,7 @@ class Rechecks:
             return False  # it may have been deleted, by a request whose answer was lost
         return self._must_exist(write) and self._store.can_list(write)
 
-    def _record_finding(self, kind: Kind, why: str) -> None:
+    def _record_finding(self, kind: ConditionKind, why: str) -> None:
         with self._write_log.lock:
             self._write_log.facts.findings[kind] = why, time.time()
             self._write_log.save_facts()
@@ -292,7 +292,7 @@ class Rechecks:
     def _note(self, text: str) -> None:
         if time.monotonic() >= self._noted_at + ALARM_S:
             self._noted_at = time.monotonic()
-            self._recorder.event("note", text=f"endpoint {self._orders.name}: {text}")
+            self._recorder.note(self._orders.name, f"endpoint {self._orders.name}: {text}")
 
     def _report(self) -> None:
         facts, name = self._write_log.facts, self._orders.name

@@ -38,7 +38,7 @@ from reports.rundir.probes import ProbeOp
 MISSING = "the read does not show an acknowledged write"
 
 
-class Prober:
+class ProbeTimer:
     """Records blocks of HTTP requests as probes, and keeps each block to the canary's time limit. Thread-safe."""
 
     def __init__(self, config: CanaryConfig, orders_file: Path, recorder: Recorder) -> None:
@@ -69,16 +69,16 @@ class Prober:
 class UrlCanary:
     """Requests one of the load's URLs, and judges the reply as the load does."""
 
-    def __init__(self, route: str, url: str, prober: Prober) -> None:
+    def __init__(self, route: str, url: str, timer: ProbeTimer) -> None:
         self._route = route
         self._url = url
-        self._prober = prober
+        self._timer = timer
         self._usual = UsualReplies()
         self._began_s = boot_s()
 
     def round(self) -> None:
-        with suppress(Failure), self._prober.probe(self._route, "request"):
-            reply = reply_to(self._url, self._prober.orders())
+        with suppress(Failure), self._timer.probe(self._route, "request"):
+            reply = reply_to(self._url, self._timer.orders())
             if error := self._usual.error_of(self._route, reply, boot_s() - self._began_s):
                 raise Failed(error)
 
@@ -86,15 +86,17 @@ class UrlCanary:
 class JourneyCanary:
     """Plays one of the load's journeys. Its writes go into the run's history, to be checked and deleted at the end."""
 
-    def __init__(self, source: str, file: JourneyFile, secrets: Secrets, value_log: ValueLog, prober: Prober) -> None:
+    def __init__(
+        self, source: str, file: JourneyFile, secrets: Secrets, value_log: ValueLog, timer: ProbeTimer
+    ) -> None:
         self._source = source
         self._terms = terms_of(source, file)
         self._value_log = value_log
-        self._prober = prober
+        self._timer = timer
         self._new_client = partial(
             JourneyClient,
             {source: file},
-            Site(prober.orders),
+            Site(timer.orders),
             secrets.captured,
             logins={source: SharedLogin()},
             usual=secrets.usual,
@@ -107,9 +109,9 @@ class JourneyCanary:
     def round(self) -> None:
         with suppress(Failure), self._client() as client:
             visitor = Visitor(client, self._value_log)
-            with self._prober.probe(self._terms.request, "write"):
+            with self._timer.probe(self._terms.request, "write"):
                 self._unseen.append(visitor.write(self._terms))
-            with self._prober.probe(self._terms.read, "read"):
+            with self._timer.probe(self._terms.read, "read"):
                 self._read(visitor, self._unseen.popleft())
 
     def _read(self, visitor: Visitor, written: Written) -> None:
@@ -123,7 +125,7 @@ class JourneyCanary:
 
     def visit(self, route: str, path: str) -> None:
         """Request a page that needs the journey's login."""
-        with suppress(Failure), self._client() as client, self._prober.probe(route, "request"):
+        with suppress(Failure), self._client() as client, self._timer.probe(route, "request"):
             client.get(self._source, path)
 
     @contextmanager
@@ -148,13 +150,15 @@ def why_no_canary(journey: Journey, *, has_one_session: bool) -> str:
     return ""
 
 
-def _journey_plays(orders: Orders, secrets: Secrets, value_log: ValueLog, prober: Prober) -> list[Callable[[], None]]:
+def _journey_plays(
+    orders: Orders, secrets: Secrets, value_log: ValueLog, timer: ProbeTimer
+) -> list[Callable[[], None]]:
     plays: list[Callable[[], None]] = []
     for number, (source, document) in enumerate(orders.journeys.items()):
         journey = Journey.model_validate(document)
         if why_no_canary(journey, has_one_session=secrets.usual[source].has_one_session):
             continue
-        canary = JourneyCanary(source, JourneyFile(journey, secrets.variables), secrets, value_log, prober)
+        canary = JourneyCanary(source, JourneyFile(journey, secrets.variables), secrets, value_log, timer)
         plays.append(canary.round)
         if number == 0:
             plays += [partial(canary.visit, route, path) for route, path in routes_of(orders.signed_in).items()]
@@ -163,14 +167,14 @@ def _journey_plays(orders: Orders, secrets: Secrets, value_log: ValueLog, prober
 
 def rounds_of(config: CanaryConfig, recorder: Recorder, stopping: threading.Event, stack: ExitStack) -> list[Round]:
     orders_file = Path(os.environ[ORDERS_VARIABLE])
-    orders, prober = read_orders(orders_file), Prober(config, orders_file, recorder)
+    orders, timer = read_orders(orders_file), ProbeTimer(config, orders_file, recorder)
     plays: list[Callable[[], None]] = []
     for route, url in routes_of(orders.urls).items():
-        plays.append(UrlCanary(route, url, prober).round)
+        plays.append(UrlCanary(route, url, timer).round)
     if orders.journeys:
         secrets = msgspec.json.decode(os.environ[SECRETS_VARIABLE], type=Secrets)
         value_log = stack.enter_context(closing(value_log_of(orders, "canary")))
-        plays += _journey_plays(orders, secrets, value_log, prober)
+        plays += _journey_plays(orders, secrets, value_log, timer)
     return [Round(play, config.interval_s, config.limit_s) for play in plays]
 
 

@@ -13,7 +13,7 @@ from random import Random
 from typing import Final
 
 from canaries.config import Endpoint
-from canaries.orders import ClientOrders, JourneyOrders, Writing
+from canaries.orders import Writing
 from canaries.probing import Failure, IdUnknown, Recorder, SessionExpired
 from canaries.rechecks import Rechecks
 from canaries.store import Store
@@ -30,19 +30,10 @@ UNSURE_MAX: Final = 1000
 
 
 @contextmanager
-def store_of(
-    orders: JourneyOrders | ClientOrders, write_logs: Path, limit_s: float
-) -> Iterator[tuple[Store, WriteLog]]:
-    """A service with its write log. Each kind is imported only here, since a canary of URLs needs neither."""
+def store_of(orders: Writing, write_logs: Path, limit_s: float) -> Iterator[tuple[Store, WriteLog]]:
+    """A service with its write log."""
     with opened(write_logs / orders.write_log) as write_log:
-        if isinstance(orders, JourneyOrders):
-            from canaries.journey_store import JourneyStore
-
-            yield JourneyStore(orders, write_log, limit_s), write_log
-        else:
-            from canaries.client_store import ClientStore
-
-            yield ClientStore(orders, write_log, limit_s), write_log
+        yield orders.store(write_log, limit_s), write_log
 
 
 def prove(store: Store, write_log: WriteLog) -> bool:
@@ -111,7 +102,7 @@ class WritingCanary:
     def _write_and_read(self) -> None:
         write = self._write()
         for note in self._store.take_notes():
-            self._recorder.event("note", text=f"{self._endpoint.az}: {note}")
+            self._recorder.note(self._endpoint.az, f"{self._endpoint.az}: {note}")
         is_for_reading = write is not None and not write.stays_unread
         if self._store.within_s or not (is_for_reading or self._store.reads_consume):
             write = self._newest_readable()

@@ -315,6 +315,8 @@ class CanaryWatch:
         for event in self.fleet.events:
             if event["event"] == "condition":
                 self._announce(self.board.conditions.report(event["endpoint"], event["kind"], event["why"], now_s))
+            elif event["event"] == "undecided":
+                self.watchdog.probed(event["az"], event["endpoint"])
             else:
                 self.note(event["text"])
         self.fleet.events.clear()

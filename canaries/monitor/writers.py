@@ -10,7 +10,9 @@ from typing import Final
 
 from blackstart.client import BadClient
 from blackstart.errors import Deviation, InputError
-from canaries.orders import ClientOrders, JourneyOrders, Port, Service, ServiceOrders, Writing
+from canaries.kinds.journey import JourneyOrders
+from canaries.masking import masked
+from canaries.orders import Service, ServiceOrders, Writing
 from canaries.probing import Failure
 from canaries.store import Store
 from canaries.write_log import DIRECTORY, WriteLog
@@ -18,6 +20,10 @@ from canaries.writer import prove, store_of
 from reports.phrases import counted
 
 PATIENCE_S: Final = 30.0
+
+
+class InUse(InputError):
+    """Other canaries have an endpoint's write log."""
 
 
 class Writers:
@@ -29,7 +35,7 @@ class Writers:
     def __init__(self, services: Sequence[Service], out: Path, say: Callable[[str], object]) -> None:
         self._write_logs = out.absolute() / DIRECTORY
         self._writing = [service for service in services if isinstance(service, Writing)]
-        self.writes = {one.name: one.what for one in services if not isinstance(one, Port) and one.what}
+        self.writes = {one.name: one.what for one in services if one.what}
         """What each endpoint gets, in words."""
         self._say = say
         self.orders = ServiceOrders(tuple(services), str(self._write_logs)) if services else None
@@ -48,12 +54,15 @@ class Writers:
             with self._opened(orders) as (store, write_log):
                 if store.blind_spots:
                     self._say(f"endpoint {orders.name}: {store.blind_spots}")
-                try:
+                with _refusing(orders):
                     has_changed = prove(store, write_log)
-                except Failure as failure:
-                    raise InputError(f"endpoint {orders.name} cannot be watched: {failure}") from None
                 if has_changed:
                     self._say(f"the journey of {orders.name} has changed, so its earlier writes are no longer checked")
+
+    def try_once(self, orders: Writing) -> None:
+        """Write and read, even if that has worked before. Raises :class:`InputError`."""
+        with self._opened(orders) as (store, _), _refusing(orders):
+            store.prove()
 
     def say_what_stays(self) -> None:
         for orders in self._journeys():
@@ -78,25 +87,34 @@ class Writers:
                     deleted = _delete(store, write_log)
                 except Failure as failure:
                     left = counted(len(write_log.writes()), "write is", "writes are")
-                    raise Deviation(f"{left} left at {orders.name}: {failure}", hint="Try again.") from None
+                    why = masked(str(failure), orders.secrets)
+                    raise Deviation(f"{left} left at {orders.name}: {why}", hint="Try again.") from None
                 self._say(f"{counted(deleted, 'write was', 'writes were')} deleted at {orders.name}")
 
     def _journeys(self) -> list[JourneyOrders]:
         return [orders for orders in self._writing if isinstance(orders, JourneyOrders)]
 
     @contextmanager
-    def _opened(self, orders: JourneyOrders | ClientOrders) -> Iterator[tuple[Store, WriteLog]]:
+    def _opened(self, orders: Writing) -> Iterator[tuple[Store, WriteLog]]:
         try:
             with store_of(orders, self._write_logs, PATIENCE_S) as opened:
                 yield opened
         except BlockingIOError:
             hint = "End them first. Further canaries for it need an --out of their own."
-            raise InputError(f"other canaries are writing to endpoint {orders.name}", hint=hint) from None
+            raise InUse(f"other canaries are writing to endpoint {orders.name}", hint=hint) from None
         except (BadClient, ImportError, SyntaxError, FileNotFoundError) as error:
-            raise InputError(f"endpoint {orders.name}: {error}") from None
+            raise InputError(f"endpoint {orders.name}: {masked(str(error), orders.secrets)}") from None
         except (OSError, sqlite3.Error) as error:
             hint = "Choose another place with --out, or move a damaged file away; its writes are then not deleted."
             raise InputError(f"{self._write_logs / orders.write_log} cannot be used: {error}", hint=hint) from None
+
+
+@contextmanager
+def _refusing(orders: Writing) -> Iterator[None]:
+    try:
+        yield
+    except Failure as failure:
+        raise InputError(f"endpoint {orders.name} cannot be watched: {masked(str(failure), orders.secrets)}") from None
 
 
 def _delete(store: Store, write_log: WriteLog) -> int:

@@ -6,6 +6,10 @@ endpoints:
   # - {name: node-2, az: b, service: scylla, url: "https://node-2.example.org:8043"}
   # Other services. Journeys and clients write, and need --allow-writes.
   # - {name: shop, http: "https://shop.example.org/health", expect: {status: 200, body: ok}}
+  # - {name: api, http: "https://api.example.org/health", expect: {json: {status: UP}, not-contains: error}}
+  # - {dns: example.org, type: MX, expect: {answers: "10 mail.example.org"}}
+  # - {name: mail, tls-port: "mail.example.org:587", starttls: smtp}
+  # - {job: backup, secret: "${BACKUP_SECRET}", schedule: "30 2 * * *", grace: 1h}
   # - {name: orders, journey: orders.yaml, host: "https://shop.example.org"}
   # - {name: db, client: postgresql, host: db.example.org, settings: {user: canary, database: shop}}
 operations: [put, get, eget, update, query, transaction, delete]

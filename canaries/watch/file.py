@@ -19,12 +19,13 @@ from blackstart.options import Strict
 from canaries.config import FRESH_EVERY, TABLE
 from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.notify.file import Seconds
-from canaries.page import origin_of
 from canaries.sources.api import Access, Tenant, UseProxy
 from canaries.sources.counts import CANARIES
 from canaries.sources.prometheus import QUERY, WINDOW
-from canaries.watch.endpoint import URL_SCHEMA, Name, Table, WatchedEndpoint
+from canaries.watch.endpoint import Name, WatchedEndpoint
+from canaries.watch.fields import URL_SCHEMA, Table, origin_of
 from canaries.watch.maintenance import PlannedPeriod
+from canaries.watch.registry import AnyEndpoint
 from loadgen.journey.templates import without_secrets
 from reports.rundir.probes import DatabaseOp
 
@@ -91,7 +92,7 @@ class WatchFile(Strict):
     """The endpoints that canaries watch. Without any, they watch the cluster that you started."""
 
     version: Literal[1] = Field(description="of this format")
-    endpoints: list[WatchedEndpoint] = Field(default=[], min_length=1, max_length=PAGES_MAX)
+    endpoints: list[AnyEndpoint] = Field(default=[], min_length=1, max_length=PAGES_MAX)
     operations: list[DatabaseOp] = Field(
         default=[], min_length=1, description=f"for DynamoDB, of {', '.join(ALL_OPERATIONS)}; all by default"
     )
@@ -115,7 +116,12 @@ class WatchFile(Strict):
     @classmethod
     def endpoints_are_named_apart(cls, endpoints: list[WatchedEndpoint]) -> list[WatchedEndpoint]:
         _each_once(endpoint.called for endpoint in endpoints)
-        if sum(not (endpoint.http or endpoint.tcp) for endpoint in endpoints) > ENDPOINTS_MAX:
+        owners: dict[tuple[str, str], str] = {}
+        for endpoint in endpoints:
+            for field, value in endpoint.exclusive.items():
+                if (owner := owners.setdefault((field, value), endpoint.called)) != endpoint.called:
+                    raise ValueError(f"'{owner}' and '{endpoint.called}' have the same '{field}': give each its own")
+        if sum(not endpoint.is_light for endpoint in endpoints) > ENDPOINTS_MAX:
             raise ValueError(f"at most {ENDPOINTS_MAX} may be databases, journeys or clients")
         return endpoints
 
@@ -144,8 +150,10 @@ KIND: Final = DocumentKind(
     },
     elsewhere={
         "endpoints.zone": "write 'az'",
-        "endpoints.get": "write 'http'",
-        **{f"endpoints.{name}": "it belongs in 'expect'" for name in ("status", "certificate")},
+        **{
+            f"endpoints.{name}": "it belongs in 'expect'"
+            for name in ("status", "certificate", "contains", "not-contains", "json")
+        },
     },
     others={"method": "a playbook", "zones": "a topology", "receivers": "a notify file", "rules": "a rules file"},
 )

@@ -7,15 +7,13 @@ replace one of the same name, which lets it refine a generic fault.
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
 from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
 
 from blackstart._shared.by_name import ByName
 from blackstart.fault import Fault, FaultDescription
-from blackstart.plugins import plug_ins, shipped
+from blackstart.plugins import classes_in, plug_ins, shipped
 from chaos.faults.kind import Kind
 from chaos.faults.per_node import per_node
 
@@ -26,11 +24,7 @@ AnyFault = Fault[Any, Any]
 
 def built_in() -> Iterator[Any]:
     for package in PACKAGES:
-        for module in pkgutil.iter_modules(importlib.import_module(package).__path__, f"{package}."):
-            for value in vars(importlib.import_module(module.name)).values():
-                is_fault = isinstance(value, type) and issubclass(value, FaultDescription)
-                if is_fault and value.__module__ == module.name and "name" in vars(value):
-                    yield value
+        yield from classes_in(package, FaultDescription, "name")
     yield from ByName(shipped("fault")).values()
 
 

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from blackstart._shared.documents.schema import Schema, Shape
+from blackstart._shared.documents.schema import Schema, Shape, key_of
 from blackstart._shared.documents.units import (
     DURATION_PATTERN,
     DURATION_TEXT,
@@ -71,6 +71,9 @@ def _rows(schema: Schema, shape: Shape, above: str, without: set[str], *, nested
             continue
         shapes = schema.alternatives([field])
         block, mark = _block(schema, shapes)
+        if block is not None and key_of(block):
+            yield from _variant_rows(schema, schema.alternatives([shapes[0]["items"]]), f"{above}{name}{mark}.")
+            continue
         if block is not None and nested:
             yield from _rows(schema, block, f"{above}{name}{mark}.", set())
             continue
@@ -79,6 +82,18 @@ def _rows(schema: Schema, shape: Shape, above: str, without: set[str], *, nested
         takes = _takes(shapes) if block is None else f"{_CONTAINERS[mark]}{block['title']}"
         cells = (f"`{above}{name}`", takes, default, "" if about in (DURATION_TEXT, SIZE_TEXT) else about)
         yield " ".join(f"{cell} |" if cell else "|" for cell in cells)
+
+
+def _variant_rows(schema: Schema, variants: list[Shape], above: str) -> Iterator[str]:
+    """The fields that all variants have, and then each one's key with its own fields."""
+    common = set.intersection(*(set(shape["properties"]) for shape in variants))
+    yield from _rows(schema, variants[0], above, set(variants[0]["properties"]) - common)
+    for shape in variants:
+        key = key_of(shape)
+        for row in _rows(schema, shape, above, set(shape["properties"]) - {key}):
+            yield row.replace("| required |", "| one kind |")
+        for row in _rows(schema, shape, above, {*common, key}):
+            yield row.replace(" |", f" with `{key}` |", 1)
 
 
 def _block(schema: Schema, shapes: list[Shape]) -> tuple[Shape | None, str]:

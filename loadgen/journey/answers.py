@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from email.message import Message
 from functools import cached_property
@@ -15,6 +16,7 @@ from jmespath.exceptions import JMESPathError
 from selectolax.lexbor import LexborHTMLParser, LexborNode, SelectolaxError
 
 from blackstart._shared.documents.check import shorten
+from blackstart._shared.patterns import check_json_path
 from loadgen.journey.templates import Value
 
 _DEFAULT_ATTRIBUTES = {"input": "value", "meta": "content", "a": "href", "link": "href", "form": "action"}
@@ -33,32 +35,12 @@ class Unreadable(Exception):
     """A response is not of the kind that the journey expects. The text never quotes it."""
 
 
-def check_json_path(path: str) -> str:
-    """A JMESPath expression; the ``$.`` with which JSONPath begins is left out. Raises ValueError."""
-    path = re.sub(r"^\$\.?", "", path) or "@"
-    try:
-        jmespath.compile(path)
-    except (JMESPathError, RecursionError):
-        raise ValueError('is not a JMESPath expression, such as data.id or items[0]."order-id"') from None
-    return path
-
-
 def check_selector(selector: str, what: str = "not a CSS selector") -> str:
     try:
         LexborHTMLParser("").css(selector)
     except SelectolaxError:
         raise ValueError(f"{shorten(selector)} is {what}") from None
     return selector
-
-
-def check_pattern(pattern: str) -> str:
-    try:
-        re.compile(pattern)
-    except (re.error, OverflowError) as error:
-        raise ValueError(f"is not a regular expression: {error}") from None
-    except RecursionError:
-        raise ValueError("is nested too deeply") from None
-    return pattern
 
 
 class Item(NamedTuple):
@@ -96,6 +78,8 @@ class Answer:
     text: str
     location: str = ""
     """Of its last redirect, followed or not."""
+    chain: Sequence[Mapping[str, Any]] = ()
+    """The server's certificates, if they were verified."""
 
     @cached_property
     def json(self) -> Any:

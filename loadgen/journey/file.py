@@ -18,10 +18,11 @@ from blackstart._shared.documents.problems import Path as Place
 from blackstart._shared.documents.schema import JSON
 from blackstart._shared.documents.units import DURATION_PATTERN, DURATION_TEXT, as_schema, parse_duration
 from blackstart._shared.documents.variables import Variables
+from blackstart._shared.patterns import check_json_path, check_pattern
 from blackstart._shared.web.tls import Tls
 from blackstart._shared.web.tls_settings import TlsSection, tls_of
 from blackstart.options import Strict
-from loadgen.journey.answers import check_json_path, check_pattern, check_selector
+from loadgen.journey.answers import check_selector
 from loadgen.journey.templates import NAME, Scope, names_in, without_secrets
 
 EXAMPLE = Path(__file__).with_name("example.yaml")

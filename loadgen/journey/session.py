@@ -14,6 +14,7 @@ from functools import partial
 from http.cookiejar import parse_ns_headers  # type: ignore[attr-defined]
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
+from blackstart._shared.patterns import Match, TooSlow, search
 from blackstart._shared.web.tls import Tls
 from loadgen.journey.answers import Answer, Unreadable
 from loadgen.journey.bodies import body_of, fields_of
@@ -49,6 +50,13 @@ class Incomplete(Failed):
 
 class NotCaptured(Incomplete):
     """A response lacks a value that the journey captures."""
+
+
+def _search(pattern: str, text: str) -> Match | None:
+    try:
+        return search(pattern, text)
+    except TooSlow as error:
+        raise Failed(str(error)) from None
 
 
 class SharedLogin:
@@ -195,7 +203,7 @@ class Session:
             succeeded = answer.status < 300 or (redirect_succeeds and answer.status in REDIRECTS)
         if succeeded and request.body is None:
             return
-        if succeeded and re.search(self._scope(names).text(str(request.body), re.escape), answer.text):
+        if succeeded and _search(self._scope(names).text(str(request.body), re.escape), answer.text):
             return
         if answer.status < 500 and answer.status != 429 and not (succeeded and is_polled):
             self.lose()  # applications have many ways to say that a session or a token has expired
@@ -219,7 +227,7 @@ class Session:
             found = answer.in_html(capture.html, capture.attribute, scope.text(capture.containing or ""))
         if found is None or capture.pattern is None:
             return found
-        match = re.search(scope.text(capture.pattern, re.escape), str(found))
+        match = _search(scope.text(capture.pattern, re.escape), str(found))
         if match is None:
             return None
         return match[1] if match.groups() else match[0]

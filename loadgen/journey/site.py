@@ -122,4 +122,5 @@ class Site:
             raise Failed(f"HTTP {response.status}; {UNSUPPORTED}")
         if response.stays_compressed:
             raise Failed("the response is compressed, but not with gzip or deflate")
-        return Answer(request.url, response.status, response.headers, text, response.headers.get("Location", ""))
+        location = response.headers.get("Location", "")
+        return Answer(request.url, response.status, response.headers, text, location, response.chain)

@@ -1,6 +1,6 @@
 """``canaries/<az>.jsonl``: every probe of one zone's canary, a JSON object a line, written when its answer is known.
 
-Lines with an ``event`` (``ready``, ``finished``, ``condition``, ``note``) are no probes.
+Lines with an ``event`` (``ready``, ``finished``, ``condition``, ``note``, ``undecided``) are no probes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""``blackstart canaries --watch`` in a process of its own, as a user starts it."""
+"""Canaries that follow a watch file: in a process of their own as a user starts them, or round by round."""
 
 from __future__ import annotations
 
@@ -6,12 +6,20 @@ import json
 import os
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
-from reports.rundir import read_events
+import yaml
+
+from canaries.driver import round_of
+from canaries.orders import Context, ServiceOrders
+from canaries.probing import Recorder
+from chaos.commands.watching.request import wanted_by
+from reports.rundir import Probe, read_events
 from tests.helpers.places import ROOT
 
 QUICK = {"version": 1, "interval": "200ms", "window": "1s", "timeout": "1s"}
@@ -39,3 +47,33 @@ def alarms_below(home: Path) -> list[tuple[str, str]]:
     """Name and state of each change."""
     events = [event for path in home.glob("runs/*/events.jsonl") for event in read_events(path)[0]]
     return [(event["name"], event["state"]) for event in events if event["event"] == "alarm"]
+
+
+def wanted_of(directory, *endpoints, **settings):
+    file = directory / "watch.yaml"
+    file.write_text(yaml.safe_dump({"version": 1, "endpoints": list(endpoints), **settings}))
+    return wanted_by(str(file), (), None, {})
+
+
+class Probing(ExitStack):
+    """Plays the rounds of endpoints in this process. ``lines`` are the canary's record."""
+
+    def __init__(self, wanted, directory=Path(os.devnull), limit_s=10.0):
+        super().__init__()
+        self.lines = []
+        recorder, shared = Recorder(SimpleNamespace(append=self.lines.append)), {}
+        endpoints = {endpoint.az: endpoint for endpoint in wanted.endpoints}
+        orders = ServiceOrders.decoded(ServiceOrders(tuple(wanted.services), str(directory)).encoded())
+        self._rounds = []
+        for service in orders.services:
+            context = Context(endpoints[service.name], recorder, limit_s, directory, threading.Event(), self, shared)
+            self._rounds.append(round_of(service, context))
+
+    def probe(self, number=0):
+        """The last probe of one round; None if it has made none."""
+        before = len(self.lines)
+        self._rounds[number]()
+        return next((line for line in reversed(self.lines[before:]) if isinstance(line, Probe)), None)
+
+    def events(self, name):
+        return [line for line in self.lines if isinstance(line, dict) and line["event"] == name]

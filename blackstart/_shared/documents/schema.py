@@ -13,6 +13,7 @@ EXACT: Shape = {"$comment": "a variable in it must have a value"}
 """Marks a string that a program uses as it is. Strict validators would refuse a keyword of our own."""
 JSON: Shape = {"$comment": "it is sent as JSON"}
 """Marks a value of any form in which only JSON's own spellings are numbers and booleans."""
+_KEYED = "it is the variant with the field "
 _NOT_PROSE = {"pattern", "enum", *EXACT}
 _JSON = {str: "string", bool: "boolean", int: "integer", float: "number"}
 
@@ -44,12 +45,14 @@ class Schema:
         return found
 
     def tagged(self, shapes: Sequence[Shape], pairs: Sequence[tuple[Any, Any]]) -> Sequence[Shape]:
-        """The subschemas whose constant fields, such as ``action``, match the mapping; all of them if none does."""
+        """The subschemas whose constant fields, such as ``action``, or whose key match the mapping; else all."""
         if len(shapes) < 2:
             return shapes
         given = {fold(key): fold(value) for key, value in pairs if isinstance(value, str)}
 
         def fits(shape: Shape) -> bool:
+            if key := key_of(shape):
+                return fold(key) in given
             constants = {name: one["const"] for name, one in shape.get("properties", {}).items() if "const" in one}
             return all(given.get(fold(name)) == fold(str(value)) for name, value in constants.items())
 
@@ -68,9 +71,24 @@ class Schema:
                 shapes = [shape["items"] for shape in shapes if "items" in shape]
             else:
                 # A validator's path also names the variant that it tried.
-                variant = self.tagged(shapes, [("action", part)])
+                variant = self.tagged(shapes, [("action", part), (part.strip("<>"), part)])
                 shapes = self.below(shapes, part) or (variant if len(variant) < len(shapes) else shapes)
         return self.alternatives(shapes)
+
+
+def keyed(key: str) -> Shape:
+    """Marks a variant of a mapping, which applies if the mapping has this field."""
+    return {"$comment": f"{_KEYED}{key}"}
+
+
+def key_of(shape: Shape) -> str:
+    """The field that selects a :func:`keyed` variant; empty for other subschemas."""
+    return str(shape.get("$comment", "")).partition(_KEYED)[2]
+
+
+def variant_tag(key: str) -> str:
+    """What a validator's path calls a :func:`keyed` variant. It must differ from the field."""
+    return f"<{key}>"
 
 
 def fold(name: str) -> str:

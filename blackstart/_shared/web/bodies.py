@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from blackstart._shared.patterns import TooSlow, search
 from blackstart._shared.web.client import Response
 
 BODY_BYTES_MAX = 4 << 20
@@ -14,8 +15,11 @@ _NEEDS_THE_NEXT_CHARACTER = re.compile(r"\$|\\[bB]")
 
 def output_objection(pattern: str | None, output: str) -> str:
     """Why a command's output does not satisfy ``pattern``; empty if it does."""
-    if _is_found(pattern, output):
-        return ""
+    try:
+        if _is_found(pattern, output):
+            return ""
+    except TooSlow as error:
+        return str(error)
     if len(output.encode(errors="replace")) >= BODY_BYTES_MAX:
         return f"an answer without '{pattern}' {WITHIN_LIMIT}"
     return f"an answer without '{pattern}'"
@@ -27,8 +31,15 @@ def body_objection(pattern: str | None, response: Response, timeout_s: float) ->
     A body must arrive whole, even if its beginning matches. Only of an event stream, and of a body over the limit, is
     the beginning enough.
     """
-    if response.is_event_stream:
-        return _events_objection(pattern, response, timeout_s)
+    try:
+        if response.is_event_stream:
+            return _events_objection(pattern, response, timeout_s)
+        return _whole_objection(pattern, response)
+    except TooSlow as error:
+        return str(error)
+
+
+def _whole_objection(pattern: str | None, response: Response) -> str:
     body = bytearray()
     for piece in response.pieces():
         body += piece
@@ -62,7 +73,7 @@ def _events_objection(pattern: str | None, response: Response, timeout_s: float)
 
 
 def _is_found(pattern: str | None, text: str) -> bool:
-    return pattern is None or re.search(pattern, text, re.MULTILINE) is not None
+    return pattern is None or search(pattern, text, multiline=True) is not None
 
 
 def _is_found_for_good(pattern: str | None, beginning: str) -> bool:
@@ -71,7 +82,7 @@ def _is_found_for_good(pattern: str | None, beginning: str) -> bool:
         return True
     if _NEEDS_THE_END.search(pattern):
         return False
-    match = re.search(pattern, beginning, re.MULTILINE)
+    match = search(pattern, beginning, multiline=True)
     if match is None:
         return False
     return match.end() < len(beginning) or not _NEEDS_THE_NEXT_CHARACTER.search(pattern)

@@ -58,7 +58,7 @@ class Response:
         self.headers = Message()
         for name, value in response.headers:
             self.headers[name.decode("latin-1")] = value.decode("latin-1")
-        self.certificate = wire.certificate
+        self.chain = wire.chain
         self._encoding = self.headers.get("Content-Encoding", "").lower()
         self._response = response
         self._wire = wire

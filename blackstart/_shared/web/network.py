@@ -40,7 +40,7 @@ class Deadline:
 def connect_tcp(host: str, port: int, timeout_s: float, lap: Lap = untimed) -> socket.socket:
     """Like :func:`socket.create_connection`, but the timeout covers the lookup and all addresses together."""
     deadline = Deadline(timeout_s)
-    *others, last = _addresses(host, port, timeout_s)
+    *others, last = addresses_of(host, port, timeout_s)
     if last != host:
         lap("lookup")
     for address in others:
@@ -50,7 +50,7 @@ def connect_tcp(host: str, port: int, timeout_s: float, lap: Lap = untimed) -> s
     return socket.create_connection((last, port), deadline.left_s())
 
 
-def _addresses(host: str, port: int, timeout_s: float) -> list[str]:
+def addresses_of(host: str, port: int, timeout_s: float) -> list[str]:
     """A host's IP addresses. The resolver takes no timeout, so it runs in a thread that can be left behind."""
     with suppress(ValueError):
         ipaddress.ip_address(host)
@@ -84,6 +84,14 @@ def unix_socket(path: str) -> Connect:
     return connect
 
 
+def _verified_chain(connection: ssl.SSLSocket) -> list[Mapping[str, Any]]:
+    if not connection.getpeercert():
+        return []
+    # The public method is new in Python 3.13, and leaves the parsing to its caller.
+    chain = connection._sslobj.get_verified_chain()  # type: ignore[attr-defined]
+    return [certificate.get_info() for certificate in chain]
+
+
 class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
     """The socket of one HTTP exchange, as a network backend for httpcore.
 
@@ -97,8 +105,8 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         self.closed_by_peer = False
         self.heard = False
         """Whether the server has sent any byte of an answer."""
-        self.certificate: Mapping[str, Any] = {}
-        """The server's, if it was verified."""
+        self.chain: list[Mapping[str, Any]] = []
+        """The certificates from the server's to the authority's, if they were verified."""
         self._lap = lap
         self._connect = connect
         self._server_name = server_name
@@ -121,7 +129,7 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         try:
             self._socket.settimeout(self.deadline.left_s())
             self._socket = ssl_context.wrap_socket(self._socket, server_hostname=name)
-            self.certificate = self._socket.getpeercert() or {}
+            self.chain = _verified_chain(self._socket)
         except BaseException:
             self.close()
             raise
@@ -129,14 +137,17 @@ class Wire(httpcore.NetworkBackend, httpcore.NetworkStream):
         return self
 
     def write(self, buffer: bytes, timeout: float | None = None) -> None:
-        unsent = memoryview(buffer)
         try:
-            while unsent:
-                self._socket.settimeout(self.deadline.left_s())
-                unsent = unsent[self._socket.send(unsent) :]
+            self.send(buffer)
         except (ConnectionError, ssl.SSLEOFError) as error:
             # httpcore then reads on: a server may answer and hang up before it has the whole request.
             raise httpcore.WriteError from error
+
+    def send(self, data: bytes) -> None:
+        unsent = memoryview(data)
+        while unsent:
+            self._socket.settimeout(self.deadline.left_s())
+            unsent = unsent[self._socket.send(unsent) :]
 
     def read(self, max_bytes: int, timeout: float | None = None) -> bytes:
         self._socket.settimeout(self.deadline.left_s())

@@ -6,20 +6,22 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
-from pydantic import ValidationError, model_validator
+from pydantic import TypeAdapter, ValidationError, model_validator
 
 from blackstart.errors import InputError
 from canaries.alarms.availability import overdue_after
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
 from canaries.dynamodb.plan import ALL_OPERATIONS
+from canaries.kinds.journey import JourneyEndpoint
 from canaries.monitor.endpoints import parse_endpoints
 from canaries.monitor.watchlist import Watchlist
 from canaries.orders import Service
 from canaries.watch.argument import entry_of
-from canaries.watch.endpoint import WatchedEndpoint
+from canaries.watch.endpoint import Resolved, WatchedEndpoint
 from canaries.watch.file import KIND, SecondSource, WatchFile, load
 from canaries.watch.maintenance import is_chosen
-from canaries.watch.resolving import Resolved, catalog_entry, resolved
+from canaries.watch.registry import AnyEndpoint
+from canaries.watch.resolving import catalog_entry, resolved
 from chaos.playbook.model import CanarySpec
 
 
@@ -115,7 +117,7 @@ def _idle_parts(file: WatchFile) -> Iterator[str]:
 
 
 def _limited(entry: WatchedEndpoint, write_limit: int | None) -> WatchedEndpoint:
-    if entry.journey is None or write_limit is None:
+    if not isinstance(entry, JourneyEndpoint) or write_limit is None:
         return entry
     return entry.model_copy(update={"limit": write_limit})
 
@@ -135,11 +137,11 @@ def _entry(argument: str) -> WatchedEndpoint | None:
     """None for a DynamoDB endpoint."""
     try:
         fields = entry_of(argument)
-        return None if fields is None else WatchedEndpoint.model_validate(fields)
+        return None if fields is None else TypeAdapter(AnyEndpoint).validate_python(fields)
     except ValidationError as error:
         problem = error.errors()[0]
         message = str(problem["msg"]).removeprefix("Value error, ")
-        if problem["loc"] == ("name",):
+        if problem["loc"][-1:] == ("name",):
             message = f"{problem['input']!r} {KIND.hints['name']}"
         raise InputError(f"--endpoint: {message}") from None
     except ValueError as error:

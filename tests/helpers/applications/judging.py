@@ -18,8 +18,7 @@ import msgspec
 from blackstart.claims import Claim, Stop, decide
 from blackstart.errors import Deviation
 from canaries.config import Endpoint
-from canaries.journey_store import JourneyStore
-from canaries.orders import JourneyOrders
+from canaries.journey_store import JourneyOrders, JourneyStore
 from canaries.probing import Recorder as ProbeRecorder
 from canaries.write_log import WriteLog
 from canaries.writer import WritingCanary

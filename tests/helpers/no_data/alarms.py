@@ -90,7 +90,7 @@ def _rule(kind: type[Rule], situation: str, directory: Path) -> str:
 
 def _condition(_: object, situation: str, directory: Path) -> str:
     """Only a canary's word switches it. One that has nothing to say of its data must raise another alarm."""
-    writing = Endpoint("a", "http://u", steps=(("write", "PUT /"), ("read", "GET /")))
+    writing = Endpoint("a", "http://u", steps=(("write", "PUT /"), ("read", "GET /")), conditions=("data-lost",))
     with canary_rig(directory, endpoints=[writing]) as rig:
         assert any(isinstance(alarm.rule, ConditionRule) for alarm in rig.watch.board.conditions.alarms)
         rig.play(10 if situation == "truncated" else 0, 200)

@@ -7,7 +7,7 @@ import pytest
 
 from canaries.config import CanaryConfig, Endpoint
 from canaries.probing import Recorder
-from canaries.through_http import JourneyCanary, Prober
+from canaries.through_http import JourneyCanary, ProbeTimer
 from loadgen.journey import file
 from loadgen.journey.driver import Secrets
 from loadgen.journey.visitor import ValueLog
@@ -26,7 +26,7 @@ def watch(begin, tmp_path):
             timeout_s=timeout_s,
         )  # fmt: skip
         probes = []
-        prober = Prober(config, tmp_path / "load/orders.json", Recorder(SimpleNamespace(append=probes.append), "a"))
+        prober = ProbeTimer(config, tmp_path / "load/orders.json", Recorder(SimpleNamespace(append=probes.append), "a"))
         journey = file.parse(text, "shop.yaml", {"PASSWORD": PASSWORD})
         canary = JourneyCanary("shop.yaml", journey, Secrets(), ValueLog(None), prober)
 

@@ -10,8 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from canaries.journey_store import JourneyStore
-from canaries.orders import JourneyOrders
+from canaries.journey_store import JourneyOrders, JourneyStore
 from canaries.probing import Failure
 from canaries.write_log import Facts
 from chaos import cli

@@ -3,7 +3,6 @@
 import threading
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -13,8 +12,6 @@ from blackstart.errors import Deviation, InputError
 from canaries.alarms.board import AlarmBoard
 from canaries.conditions import Conditions
 from canaries.monitor.writers import Writers
-from canaries.page import PageCanary
-from canaries.probing import Recorder
 from canaries.sources.counts import result_of
 from canaries.write_log import DIRECTORY
 from canaries.writer import store_of
@@ -23,9 +20,11 @@ from reports.rundir import Probe
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.ports import reserved_port
+from tests.helpers.watching import Probing
 
 JOURNEY = 'write: {put: "/notes/{value}", text: "{value}"}\nread: {get: "/notes/{value}"}\n'
 DELETE = 'delete: {delete: "/notes/{value}"}\n'
+ADVICE = "add 127.0.0.2 to 'redirect-hosts', watch that URL, or expect the status"
 CLIENT = """
 from blackstart import Client
 class Memory(Client):
@@ -103,9 +102,8 @@ def watch(tmp_path, monkeypatch):
 
 def probed(wanted, limit_s=5.0):
     """The probe of the only URL, and the events beside it."""
-    lines = []
-    PageCanary(*wanted.services, *wanted.endpoints, Recorder(SimpleNamespace(append=lines.append)), limit_s).round()
-    return lines[-1], lines[:-1]
+    with Probing(wanted, limit_s=limit_s) as canary:
+        return canary.probe(), canary.lines[:-1]
 
 
 @pytest.mark.parametrize(
@@ -122,7 +120,7 @@ def probed(wanted, limit_s=5.0):
         ("/", {"body": "goodbye"}, "an answer without 'goodbye'"),
         ("/", {"headers": {"ETag": "."}}, "no header ETag with '.'"),
         ("/loop", {}, "more than 10 redirects"),
-        ("/away", {}, "HTTP 302 to http://127.0.0.2:9, which is not followed: watch that URL, or expect the status"),
+        ("/away", {}, f"HTTP 302 to http://127.0.0.2:9, which is not followed: {ADVICE}"),
     ],
 )
 def test_what_an_answer_must_be(serve, watch, path, expect, error):

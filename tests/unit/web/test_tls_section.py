@@ -4,14 +4,11 @@ import os
 import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from types import SimpleNamespace
 
 import pytest
 import yaml
 
 from blackstart._shared.web.tls import Tls, UnusableFiles
-from canaries.page import PageCanary
-from canaries.probing import Recorder
 from chaos.alerts.servers import Servers, Unreadable
 from chaos.alerts.settings import Server
 from chaos.commands.watching.request import wanted_by
@@ -22,6 +19,7 @@ from loadgen.journey.session import Session
 from loadgen.journey.site import Failed, Site
 from loadgen.recorder import Orders
 from tests.helpers.servers.certificates import certificate
+from tests.helpers.watching import Probing
 
 NAME = "shop.invalid"
 
@@ -61,9 +59,8 @@ def by_journey(url, tls, _):
 
 def by_canary(url, tls, directory):
     (directory / "watch.yaml").write_text(yaml.safe_dump({"version": 1, "endpoints": [{"http": url, "tls": tls}]}))
-    wanted, lines = wanted_by(str(directory / "watch.yaml"), (), None, {}), []
-    PageCanary(*wanted.services, *wanted.endpoints, Recorder(SimpleNamespace(append=lines.append)), 5).round()
-    return lines[-1].good
+    with Probing(wanted_by(str(directory / "watch.yaml"), (), None, {})) as canary:
+        return canary.probe().good
 
 
 def by_probe(url, tls, _):

@@ -1,0 +1,182 @@
+"""``job``: a job that must report, such as a nightly backup. Each round records its state."""
+
+from __future__ import annotations
+
+import re
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Annotated, ClassVar, Final
+
+from cronsim import CronSim, CronSimError
+from pydantic import AfterValidator, Field, model_validator
+
+from canaries.jobs.deadlines import Deadlines, JobState, Schedule
+from canaries.jobs.listener import Job, Listener
+from canaries.memory import Memory
+from canaries.notify.file import Seconds
+from canaries.orders import Context, Service
+from canaries.probing import Failure
+from canaries.rules.objective import TimeZone
+from canaries.watch.endpoint import Name, Resolved, WatchedEndpoint
+from canaries.watch.fields import HostAndPort, host_and_port
+
+SECRET_LENGTH_MIN: Final = 16
+YEAR_S: Final = 366 * 86400
+SAVE_S: Final = 10.0
+"""After a crash, the monitor counts as away for up to so much longer than it was."""
+ABSENCE_S: Final = 30.0
+"""A round that is so much later than its interval shows that the machine has slept."""
+NICKNAMES: Final = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+
+
+def _secret(text: str) -> str:
+    if len(text) < SECRET_LENGTH_MIN or not re.fullmatch(r"[\w.~-]+", text, re.ASCII):
+        raise ValueError(f"needs {SECRET_LENGTH_MIN} letters or digits at least, as from 'openssl rand -hex 16'")
+    return text
+
+
+def _cron(text: str) -> str:
+    expression = NICKNAMES.get(text.lower(), text)
+    try:
+        next(CronSim(expression, datetime.now(UTC)))
+    except CronSimError as error:
+        raise ValueError(f"is not a cron schedule, such as '30 2 * * *': {str(error).lower()}") from None
+    except StopIteration:
+        raise ValueError("has no time that ever comes") from None
+    return expression
+
+
+class JobEndpoint(WatchedEndpoint):
+    """A job that must report."""
+
+    kind: ClassVar[str] = "job"
+
+    job: Name = Field(description="the name of a job that must report, at http://LISTEN/job/NAME/SECRET")
+    secret: Annotated[str, AfterValidator(_secret)] = Field(description="its own, such as ${BACKUP_SECRET}")
+    period: Annotated[Seconds, Field(ge=1, le=YEAR_S)] | None = Field(
+        default=None, description="a run is due so long after the last report"
+    )
+    schedule: Annotated[str, AfterValidator(_cron)] | None = Field(
+        default=None, description="or at the times of a cron schedule, such as '30 2 * * *'"
+    )
+    time_zone: TimeZone = Field(default="UTC", description="of the schedule, such as Europe/Berlin")
+    grace: Seconds = Field(default=600.0, ge=1, le=YEAR_S, description="for a run that is due, or has started, to end")
+    listen: HostAndPort = Field(default="127.0.0.1:9471", description="where the monitor takes its reports")
+
+    @model_validator(mode="after")
+    def has_one_schedule(self) -> JobEndpoint:
+        if (self.period is None) == (self.schedule is None):
+            raise ValueError("a job has either a 'period' or a 'schedule'")
+        if self.period is not None and "time_zone" in self.model_fields_set:
+            raise ValueError("only a 'schedule' has a 'time-zone'")
+        if self.latency is not None:
+            raise ValueError("a job has no 'latency': 'grace' limits how long it may take")
+        return self
+
+    @property
+    def address(self) -> str:
+        return self.job
+
+    @property
+    def exclusive(self) -> Mapping[str, str]:
+        return {"job": self.job, "secret": self.secret}
+
+    def resolve(self, variables: Mapping[str, str]) -> Resolved:
+        schedule = Schedule(period_s=self.period, cron=self.schedule, time_zone=self.time_zone, grace_s=self.grace)
+        orders = JobOrders(name=self.called, job=self.job, secret=self.secret, listen=self.listen, schedule=schedule)
+        url = f"http://{self.listen}/job/{self.job}/SECRET"
+        return Resolved(self.endpoint(url, steps=(("request", "report"),)), orders)
+
+
+class JobOrders(Service, frozen=True, kw_only=True):
+    is_passive: ClassVar[bool] = True
+
+    job: str
+    secret: str
+    listen: str
+    schedule: Schedule
+
+    def start(self, context: Context) -> Callable[[], None]:
+        listener = context.shared.get((Listener, self.listen))
+        if listener is None:
+            listener = context.shared[Listener, self.listen] = Listener(*host_and_port(self.listen))
+            context.closing.callback(listener.close)
+        return JobCanary(self, listener, context).round
+
+
+class JobCanary:
+    """Hears one job's reports, and records its state as a probe in each round. While that is unknown, it has none."""
+
+    def __init__(self, orders: JobOrders, listener: Listener, context: Context) -> None:
+        self._orders = orders
+        self._listener = listener
+        self._context = context
+        self._lock = threading.Lock()
+        self._memory = Memory(context.directory, JobState, orders.job, orders.listen)
+        self._deadlines = Deadlines(orders.schedule, self._memory.load(), time.time())
+        self._saved = 0.0
+        self._is_back = True
+        listener.jobs[orders.job] = Job(orders.secret, self._hear)
+        context.closing.callback(self._close)
+        with suppress(OSError):  # each round tries again, and says why
+            self._attend()
+
+    def round(self) -> None:
+        context = self._context
+        try:
+            problem = self._attend()
+        except OSError as error:
+            problem = f"its reports cannot be heard at {self._orders.listen}: {error.strerror}"
+        if not problem and not self._deadlines.state.is_known:
+            context.recorder.undecided(context.endpoint)
+            return
+        with suppress(Failure), context.recorder.probe(context.endpoint, "request"):
+            if problem:
+                raise Failure("fail", problem)
+
+    def _attend(self) -> str:
+        """The job's problem, if it has one. Raises :class:`OSError` if nobody listens."""
+        self._listener.open()
+        with self._lock:
+            now, state = time.time(), self._deadlines.state
+            before = state.problem, state.is_known
+            if self._is_back or now - state.seen > self._context.endpoint.interval_s + ABSENCE_S:
+                self._is_back = False
+                if unknown := self._deadlines.resume(now):
+                    self._context.recorder.note(self._orders.name, f"job {self._orders.job}: {unknown}")
+            self._deadlines.look(now)
+            if (state.problem, state.is_known) != before or abs(now - self._saved) >= SAVE_S:
+                self._save()
+            return state.problem
+
+    def _hear(self, event: str) -> None:
+        with self._lock:
+            now = time.time()
+            if event == "start":
+                self._deadlines.start(now)
+            elif event == "fail":
+                self._deadlines.end(now, "it has reported a failure")
+            elif int(event):
+                self._deadlines.end(now, f"it has ended with the exit code {int(event)}")
+            else:
+                self._deadlines.end(now)
+            self._save()
+
+    def _close(self) -> None:
+        with self._lock:
+            self._save()
+
+    def _save(self) -> None:
+        self._memory.save(self._deadlines.state)
+        self._saved = time.time()

@@ -1,0 +1,183 @@
+"""Each kind of check pages and clears against a server from Debian."""
+
+import json
+import shlex
+import shutil
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from reports.rundir import read_probes
+from tests.helpers.blackstart import wait_until
+from tests.helpers.servers.certificates import chain
+from tests.helpers.servers.ports import reserved_port
+from tests.helpers.servers.receiver import receiving
+from tests.helpers.watching import alarms_below, watching
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+SECRET = "0123456789abcdef"
+CALM_PROBES = 30
+
+
+def program(name):
+    return shutil.which(name, path="/usr/sbin:/usr/bin") or pytest.skip(f"{name} is not installed")
+
+
+@contextmanager
+def running(*command):
+    with subprocess.Popen(list(map(str, command))) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def in_private(directories, script):
+    """A command that sees empty directories in place of the machine's."""
+    mounts = [f"mount -t tmpfs -o mode=755 none {directory}" for directory in directories]
+    return ["unshare", "--mount", "sh", "-ec", "; ".join([*mounts, script])]
+
+
+class Pager:
+    def __init__(self, receiver, home):
+        self._receiver, self._home, self._taken = receiver, home, 0
+
+    def awaits(self, alarm, state):
+        """The message, which must be newer than the last one that was awaited."""
+
+        def found():
+            for number, heard in enumerate(self._receiver.heard[self._taken :], self._taken + 1):
+                if (heard.body["alarm"], heard.body["state"]) == (alarm, state):
+                    self._taken = number
+                    return json.dumps(heard.body)
+            return None
+
+        return wait_until(found, 150, lambda: str(self._receiver.taken()))
+
+    def awaits_calm(self, *names):
+        """Until these endpoints have been well for some windows, and any alarm of a server's start has cleared."""
+
+        def is_calm(name):
+            probes = [it for path in self._home.glob("runs/*/canaries") for it in read_probes(path)[0]]
+            recent = [probe.good for probe in probes if probe.endpoint_az == name][-CALM_PROBES:]
+            is_firing = dict(self._receiver.taken()).get(f"cfa-endpoint-{name}") == "fired"
+            return recent == [True] * CALM_PROBES and not is_firing
+
+        wait_until(lambda: all(map(is_calm, names)), 150, every_s=0.5)
+        self._taken = len(self._receiver.heard)
+
+
+@contextmanager
+def paged(home, *endpoints):
+    with receiving() as receiver:
+        (home / "notify.json").write_text(
+            json.dumps({"version": 1, "receivers": [{"name": "p", "webhook": receiver.url}]})
+        )
+        with watching(home, {"endpoints": endpoints}, "--notify=notify.json"):
+            yield Pager(receiver, home)
+
+
+def test_dns_with_dnsmasq(tmp_path):
+    port = reserved_port()
+
+    def dnsmasq(address):
+        options = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--bind-interfaces"]
+        return running(program("dnsmasq"), *options, "-a127.0.0.1", f"-p{port}", f"--host-record=shop.test,{address}")
+
+    entry = {"dns": "shop.test", "server": f"127.0.0.1:{port}", "expect": {"answers": "192.0.2.1"}}
+    with paged(tmp_path, entry) as pager:
+        with dnsmasq("192.0.2.1"):
+            pager.awaits_calm("dns:shop.test")
+        with dnsmasq("192.0.2.66"):
+            pager.awaits("cfa-endpoint-dns:shop.test", "fired")
+        with dnsmasq("192.0.2.1"):
+            pager.awaits("cfa-endpoint-dns:shop.test", "cleared")
+
+
+NGINX = """
+daemon off; master_process off; pid nginx.pid; error_log stderr;
+events {}
+http {
+  access_log off; client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+  server {
+    listen 127.0.0.1:%d ssl; ssl_certificate chain.pem; ssl_certificate_key chain.key; root .;
+    location = /login { if ($request_method != POST) { return 405; } add_header Set-Cookie session=1; return 204; }
+    location = /account { if ($cookie_session != 1) { return 401; } }
+  }
+}
+"""
+
+
+def test_conditions_and_a_login_with_nginx(tmp_path):
+    port, (root, _) = reserved_port(), chain(tmp_path)
+    (tmp_path / "nginx.conf").write_text(NGINX % port)
+    url, tls = f"https://127.0.0.1:{port}", {"ca-file": str(root)}
+    steps = [{"post": "/login", "login": True}, {"get": "/account", "expect": {"not-contains": "could not connect"}}]
+    endpoints = [
+        {"name": "health", "http": f"{url}/health", "tls": tls, "expect": {"json": {"status": "UP"}}},
+        {"name": "account", "site": url, "tls": tls, "steps": steps},
+    ]
+    sound = {"health": '{"status": "UP"}', "account": "your orders"}
+    broken = {"health": '{"status": "DOWN", "db": {"status": "UP"}}', "account": "could not connect"}
+    for name, text in sound.items():
+        (tmp_path / name).write_text(text)
+    with running(program("nginx"), "-p", tmp_path, "-c", "nginx.conf"), paged(tmp_path, *endpoints) as pager:
+        pager.awaits_calm(*sound)
+        for name, said in {"health": "status is not", "account": "could not connect"}.items():
+            (tmp_path / name).write_text(broken[name])
+            assert said in pager.awaits(f"cfa-endpoint-{name}", "fired")
+            (tmp_path / name).write_text(sound[name])
+            pager.awaits(f"cfa-endpoint-{name}", "cleared")
+
+
+SMTPD = """
+pki mail cert "{home}/chain.pem"
+pki mail key "{home}/chain.key"
+listen on 127.0.0.1 port {port} {tls} hostname mail.test
+action "drop" mda "/bin/true" user nobody
+match for local action "drop"
+"""
+
+
+@pytest.mark.root
+def test_starttls_with_opensmtpd(tmp_path):
+    port = reserved_port()
+
+    def smtpd(tls="tls pki mail", **days):
+        chain(tmp_path, is_rsa=True, **days)  # Debian's OpenSMTPD cannot sign with other keys
+        (tmp_path / "smtpd.conf").write_text(SMTPD.format(home=tmp_path, port=port, tls=tls))
+        return running(*in_private(["/run", "/var/spool"], f"exec {program('smtpd')} -d -f {tmp_path}/smtpd.conf"))
+
+    root, _ = chain(tmp_path)
+    entry = {"name": "mail", "tls-port": f"127.0.0.1:{port}", "starttls": "smtp", "tls": {"ca-file": str(root)}}
+    with paged(tmp_path, entry) as pager:
+        with smtpd(intermediate_days=2):
+            assert "intermediate" in pager.awaits("certificate-expires-mail", "fired")
+        with smtpd():
+            pager.awaits("certificate-expires-mail", "cleared")
+            pager.awaits_calm("mail")
+        with smtpd(tls=""):
+            pager.awaits("cfa-endpoint-mail", "fired")
+        with smtpd():
+            pager.awaits("cfa-endpoint-mail", "cleared")
+
+
+@pytest.mark.root
+def test_a_job_with_cron(tmp_path):
+    """Cron begins only after the first run was missed."""
+    listen = f"127.0.0.1:{reserved_port()}"
+    url = f"http://{listen}/job/backup/{SECRET}"
+    curl = f"{program('curl')} -fsS --noproxy '*'"
+    line = f"* * * * * root {curl} {url}/start; true; {curl} {url}/$?"
+    script = (
+        f"echo {shlex.quote(line)} > /etc/cron.d/backup; mount --bind /dev/null /etc/crontab; exec {program('cron')} -f"
+    )
+    entry = {"job": "backup", "secret": SECRET, "listen": listen, "schedule": "* * * * *", "grace": "10s"}
+    with paged(tmp_path, entry) as pager:
+        assert "never reported" in pager.awaits("cfa-endpoint-backup", "fired")
+        with running(
+            *in_private(["/run", "/var/spool", "/etc/cron.d"], f"mkdir -p /var/spool/cron/crontabs; {script}")
+        ):
+            pager.awaits("cfa-endpoint-backup", "cleared")
+    assert "blackstart-canaries-silent" not in dict(alarms_below(tmp_path))

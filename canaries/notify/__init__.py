@@ -5,5 +5,5 @@ makes notices; :mod:`~canaries.notify.outbox` decides when which receiver is tol
 puts it into the receiver's words, :mod:`~canaries.notify.delivery` carries it there, and
 :mod:`~canaries.notify.notifier` has the threads. Grafana hears of faults instead (:mod:`~canaries.notify.marks`), and
 :mod:`~canaries.notify.silences` keeps a game day from waking anybody. :mod:`~canaries.notify.store` keeps the outboxes
-across restarts.
+across restarts. :mod:`~canaries.notify.routing` says beforehand who would be paged.
 """

@@ -12,12 +12,21 @@ from typing import Any, Final
 
 from canaries.notify.episodes import Notice
 from canaries.notify.outbox import STANDS_S
+from canaries.notify.through_apprise import fitted
 from reports import phrases
-from reports.phrases import percent
+from reports.phrases import percent, shortened
 
 LISTED_MAX: Final = 10
 """Alarms that one message for people describes; it counts the others."""
 LINE_MAX: Final = 1000
+SHORT_LINE_MAX: Final = 140
+"""Fits a text message, and the title of every service."""
+SIZES: Final = ((LISTED_MAX, LINE_MAX), (LISTED_MAX, 180), (5, 180), (3, 180), (1, 180))
+"""The ever shorter versions of a message for people: how many alarms each describes, in lines of what length."""
+NAMED_MAX: Final = 3
+CHAT_BYTES: Final = 2000
+"""The least that a chat with Slack's format takes: Discord's limit."""
+VARIABLE_MAX: Final = 10_000
 
 
 def summary(notice: Notice) -> str:
@@ -29,41 +38,82 @@ def summary(notice: Notice) -> str:
     share = "" if notice.availability is None else f": availability {percent(notice.availability)}"
     reason = f": {notice.why}" if notice.why else share
     practice = f" (game day: {notice.game_day})" if notice.game_day else ""
-    subject = notice.endpoint or notice.watched
+    return f"{notice.alarm} {_verb(notice)} on {_service(notice)}{reason}{practice}"
+
+
+def _service(notice: Notice) -> str:
     if notice.endpoint and notice.title not in ("", notice.endpoint):
-        subject = f"{notice.title} ({notice.endpoint})"
-    return f"{notice.alarm} {_verb(notice)} on {subject}{reason}{practice}"
+        return f"{notice.title} ({notice.endpoint})"
+    return notice.endpoint or notice.watched
 
 
 def _verb(notice: Notice) -> str:
     return "still firing" if notice.state == "firing" else notice.state
 
 
-def digest(notices: Sequence[Notice]) -> list[str]:
-    """The lines of one message for people: each episode once, and the critical ones that still fire first."""
-    episodes: dict[str, Notice] = {}
-    for notice in notices:
-        if beginning := episodes.get(notice.id):
-            cause = f" ({beginning.why})" if beginning.why else ""
-            episodes[notice.id] = replace(
-                notice, why=f"it fired at {phrases.moment(notice.since_s)}{cause}, and is over"
-            )
-        else:
-            episodes[notice.id] = notice
-    ranked = sorted(episodes.values(), key=lambda notice: (notice.state == "cleared", notice.severity != "critical"))
+class Digest:
+    """One message for people: each alarm once, and the critical ones that still fire first."""
+
+    def __init__(self, notices: Sequence[Notice]) -> None:
+        changes: dict[str, list[Notice]] = {}
+        for notice in notices:
+            changes.setdefault(notice.alarm, []).append(notice)
+        self._changes = changes
+        latest = [of_alarm[-1] for of_alarm in changes.values()]
+        self._present = sorted(latest, key=lambda notice: (notice.state == "cleared", notice.severity != "critical"))
+
+    @property
+    def is_trouble(self) -> bool:
+        """Whether one of the alarms fires now."""
+        return any(notice.state in ("fired", "firing") for notice in self._present)
+
+    @property
+    def subject(self) -> str:
+        """One short line with the services and their present state."""
+        if len(self._present) == 1:
+            return " ".join(_sentence(self._present[0]).split())[:SHORT_LINE_MAX]
+        counts = Counter(map(_verb, self._present))
+        states = ", ".join(f"{count:,} {verb}" for verb, count in counts.items())
+        endpoints = [_service(notice) for notice in self._present if notice.endpoint]
+        services = shortened(list(dict.fromkeys(endpoints)) or [self._present[0].watched], NAMED_MAX)
+        beginning = " ".join(f"Alarms on {services}".split())
+        return f"{beginning[: SHORT_LINE_MAX - len(states) - 2]}: {states}"
+
+    def versions(self) -> list[str]:
+        """The message in ever shorter versions, down to its subject. A test has one, to be cut to the largest size."""
+        if self._present[0].state == "test":
+            filler = "This line makes the test as long as the message of a large outage can be."
+            return ["\n".join([self.subject, *[filler] * (LISTED_MAX * LINE_MAX // len(filler))])]
+        return [*("\n".join(self._lines(*size)) for size in SIZES), self.subject]
+
+    def _lines(self, listed: int, width: int) -> list[str]:
+        lines = [self.subject] if len(self._present) > 1 else []
+        for notice in self._present[:listed]:
+            lines += [line[:width] for line in _story(self._changes[notice.alarm])]
+            if notice.link and notice.link not in lines:
+                lines.append(notice.link)
+        if len(self._present) > listed:
+            lines.append(f"and {len(self._present) - listed:,} more")
+        return lines
+
+
+def _sentence(notice: Notice) -> str:
+    prefix = "Warning: " if notice.severity == "warning" else ""
+    return prefix + summary(notice)
+
+
+def _story(changes: Sequence[Notice]) -> list[str]:
+    """The lines about the changes of one alarm, with its present state last."""
+    *before, present = changes
     lines = []
-    if len(ranked) > 1:
-        counts = Counter(map(_verb, ranked))
-        lines.append("Alarms: " + ", ".join(f"{count:,} {verb}" for verb, count in counts.items()))
-    for notice in ranked[:LISTED_MAX]:
-        prefix = "Warning: " if notice.severity == "warning" else ""
-        lines.append(prefix + summary(notice))
-        lines.extend(f"{name}: {text}" for name, text in notice.annotations.items())
-        if notice.link and notice.link not in lines:
-            lines.append(notice.link)
-    if len(ranked) > LISTED_MAX:
-        lines.append(f"and {len(ranked) - LISTED_MAX:,} more")
-    return [line[:LINE_MAX] for line in lines]
+    if ends := [notice.cleared_s for notice in before if notice.cleared_s is not None]:
+        times = f" {len(ends):,} times, last" if len(ends) > 1 else ""
+        lines.append(f"Earlier, {present.alarm} had cleared{times} at {phrases.moment(ends[-1])}")
+    if before and before[-1].id == present.id:
+        cause = f" ({before[-1].why})" if before[-1].why else ""
+        present = replace(present, why=f"it fired at {phrases.moment(present.since_s)}{cause}, and is over")
+    annotations = [f"{name}: {text}" for name, text in present.annotations.items()]
+    return [*lines, _sentence(present), *annotations]
 
 
 def labels(notice: Notice) -> dict[str, str]:
@@ -92,19 +142,16 @@ def as_json(notice: Notice, now_s: float) -> dict[str, Any]:
     }
 
 
-def as_slack(notices: Sequence[Notice]) -> dict[str, Any]:
-    """Format notifications as the payload of a Slack incoming webhook."""
-    text = "\n".join(digest(notices))
-    for character, written in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;")):
-        text = text.replace(character, written)
-    return {"text": text}
+def as_slack(versions: Sequence[str]) -> dict[str, Any]:
+    """Format the longest version of a message that fits as the payload of a Slack incoming webhook."""
+    return {"text": fitted([html.escape(text, quote=False) for text in versions], CHAT_BYTES)}
 
 
 def as_alerts(notices: Sequence[Notice], now_s: float) -> list[dict[str, Any]]:
     """Payload for Alertmanager's API v2. An alert expires unless it is resent."""
     return [
         {
-            "labels": {"alertname": notice.alarm, **labels(notice)},
+            "labels": _alert_labels(notice),
             "annotations": {
                 "summary": summary(notice),
                 "severity": notice.severity,
@@ -117,6 +164,13 @@ def as_alerts(notices: Sequence[Notice], now_s: float) -> list[dict[str, Any]]:
         }
         for notice in notices
     ]
+
+
+def _alert_labels(notice: Notice) -> dict[str, str]:
+    # With a severity, the heartbeat would take the route of the alarms, and page for ever.
+    has_severity = notice.severity_is_label and notice.state != "heartbeat"
+    severity = {"severity": notice.severity} if has_severity else {}
+    return {"alertname": notice.alarm, **severity, **labels(notice)}
 
 
 def as_annotation(notice: Notice) -> dict[str, Any]:
@@ -133,8 +187,9 @@ def as_environment(notice: Notice) -> Mapping[str, str]:
     """Format a notification as ``BLACKSTART_*`` environment variables, for commands that read no JSON."""
     told = {"id": notice.id, "alarm": notice.alarm, "state": notice.state, "summary": summary(notice)}
     named = {"watched": notice.watched, "az": notice.az or "", "game_day": notice.game_day}
-    # With a NUL from an error text, the command could never start, and would hold up all later notifications.
-    return {f"BLACKSTART_{name.upper()}": value.replace("\0", "") for name, value in {**told, **named}.items()}
+    # With a NUL or a huge error text, the command could never start, and would hold up all later notifications.
+    values = {**told, **named}
+    return {f"BLACKSTART_{name.upper()}": value.replace("\0", "")[:VARIABLE_MAX] for name, value in values.items()}
 
 
 def encoded(value: Any) -> bytes:

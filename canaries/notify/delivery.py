@@ -5,7 +5,9 @@ Redirects are not followed: a POST would become a GET, and an alarm a success th
 
 from __future__ import annotations
 
+import hashlib
 import os
+import re
 import signal
 import socket
 import ssl
@@ -13,28 +15,25 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from email.utils import parsedate_to_datetime
+from functools import partial
 from typing import IO, Final, NamedTuple
 
 from blackstart._shared.web.client import ExchangeFailed, HungUp, Response, exchange
-from canaries.notify.bodies import as_alerts, as_annotation, as_environment, as_json, as_slack, digest, encoded
+from canaries.notify import through_apprise
+from canaries.notify.bodies import Digest, as_alerts, as_annotation, as_environment, as_json, as_slack, encoded
 from canaries.notify.episodes import Notice
 from canaries.notify.file import Receiver
 
 SAID_MAX: Final = 65536
 BAD_CONTENT: Final = (400, 413, 422)
 """Statuses that blame the message. Others, such as 401 or 404, pass when somebody repairs the receiver."""
-UNKNOWN_URL: Final = 3
-APPRISE: Final = f"""
-import apprise, json, sys
-url, message = json.load(sys.stdin)
-service = apprise.Apprise()
-if not service.add(url):
-    sys.exit({UNKNOWN_URL})
-sys.exit(not service.notify(**message, body_format="text"))
-"""
-"""Runs in its own process, which can be ended at the time limit, and keeps Apprise out of the monitor's memory."""
+RETRY_AFTER_MAX_S: Final = 3600.0
+"""A receiver that asks for a longer pause is asked again after this one."""
+TRIM_S: Final = 0.05
+"""How often the output of a command is cut back, so that it cannot fill the memory."""
 
 
 class DeliveryResult(NamedTuple):
@@ -45,6 +44,8 @@ class DeliveryResult(NamedTuple):
     refused: bool = False
     """The receiver rejected the message's content."""
     said: str = ""
+    retry_after_s: float = 0.0
+    """How long the receiver has asked to be left alone."""
 
 
 def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
@@ -54,34 +55,70 @@ def deliver(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
         if receiver.alertmanager is not None:
             url = receiver.alertmanager.rstrip("/") + "/api/v2/alerts"
             return request(url, encoded(as_alerts(notices, now_s)), receiver.headers, receiver.timeout)
-        if receiver.apprise is not None:
-            return _through_apprise(receiver.apprise, notices, receiver.timeout)
-        if receiver.webhook is not None and receiver.format == "slack":
-            return request(receiver.webhook, encoded(as_slack(notices)), receiver.headers, receiver.timeout)
+        if receiver.is_read_by_people:
+            return _to_people(receiver, notices)
         (notice,) = notices
         if receiver.grafana is not None:
             url = receiver.grafana.rstrip("/") + "/api/annotations"
             return request(url, encoded(as_annotation(notice)), receiver.headers, receiver.timeout)
         if receiver.webhook is None:
-            return run(receiver.command, encoded(as_json(notice, now_s)), as_environment(notice), receiver.timeout)
+            return run(receiver.arguments, encoded(as_json(notice, now_s)), as_environment(notice), receiver.timeout)
         return request(receiver.webhook, encoded(as_json(notice, now_s)), receiver.headers, receiver.timeout)
     except Exception as error:  # its text may have the address in it
         return DeliveryResult(False, f"could not be notified: {type(error).__name__}")
 
 
-def _through_apprise(url: str, notices: Sequence[Notice], limit_s: float) -> DeliveryResult:
+def _to_people(receiver: Receiver, notices: Sequence[Notice]) -> DeliveryResult:
+    """Send the longest version of a message that fits the service, and one short line if that is refused."""
+    if receiver.is_pagerduty and not notices[0].incident:
+        return DeliveryResult(True, "no incident is opened or resolved by this")
+    digest = Digest(notices)
+    send: Callable[[Sequence[str]], DeliveryResult] = partial(_to_chat, receiver)
+    if receiver.apprise is not None:
+        send = partial(_through_apprise, receiver, digest, _event_fields(notices[0]))
+    versions = digest.versions()
+    result = send(versions)
+    if not result.refused or len(versions) == 1:
+        return result
+    short = send(versions[-1:])
+    return short._replace(why=f"refused the whole message, and for one short line {short.why}")
+
+
+def _to_chat(receiver: Receiver, versions: Sequence[str]) -> DeliveryResult:
+    assert receiver.webhook is not None
+    return request(receiver.webhook, encoded(as_slack(versions)), receiver.headers, receiver.timeout)
+
+
+def _event_fields(notice: Notice) -> dict[str, str]:
+    """The fields of PagerDuty's event that open or resolve an incident. Its key has at most 255 characters."""
+    if not notice.incident:
+        return {}
+    key = hashlib.sha256(encoded(notice.incident)).hexdigest()
+    return {"dedup_key": key, "event_action": "trigger" if notice.cleared_s is None else "resolve"}
+
+
+def _through_apprise(
+    receiver: Receiver, digest: Digest, event_fields: Mapping[str, str], versions: Sequence[str]
+) -> DeliveryResult:
     """Send one message through Apprise. Its output is left out, since it may quote any part of the URL."""
-    lines = digest(notices)
-    is_trouble = any(notice.state in ("fired", "firing") for notice in notices)
-    kind = "failure" if is_trouble else "success"
-    message = {"title": " ".join(lines[0].split()), "body": "\n".join(lines), "notify_type": kind}
-    result = run([sys.executable, "-P", "-c", APPRISE], encoded([url, message]), {}, limit_s)
-    reasons = {
-        "ended with code 0": "accepted the message",
-        "ended with code 1": "cannot be reached, or did not accept the message",
-        f"ended with code {UNKNOWN_URL}": "has a URL that Apprise does not understand",
+    order = {
+        "url": receiver.apprise,
+        "subject": digest.subject,
+        "texts": versions,
+        "type": "failure" if digest.is_trouble else "success",
+        "event_fields": event_fields,
     }
-    return DeliveryResult(result.ok, reasons.get(result.why, result.why))
+    result = run([sys.executable, "-P", through_apprise.__file__], encoded(order), {}, receiver.timeout)
+    if result.ok:
+        return DeliveryResult(True, "accepted the message")
+    if errors := re.findall(rf"^{through_apprise.ANSWER} ([45]\d\d) (.*)$", result.said, re.MULTILINE):
+        status, retry_after = errors[-1]
+        return DeliveryResult(False, f"answered {status}", int(status) in BAD_CONTENT, "", _pause_s(retry_after))
+    reasons = {
+        "ended with code 1": "cannot be reached, or did not accept the message",
+        f"ended with code {through_apprise.UNKNOWN_URL}": "has a URL that Apprise does not understand",
+    }
+    return DeliveryResult(False, reasons.get(result.why, result.why))
 
 
 def request(url: str, body: bytes, headers: Mapping[str, str], limit_s: float, method: str = "POST") -> DeliveryResult:
@@ -103,8 +140,19 @@ def _answered(response: Response) -> DeliveryResult:
             if len(said) >= SAID_MAX or response.is_event_stream:
                 break
     status = response.status
-    refused = status in BAD_CONTENT
-    return DeliveryResult(200 <= status < 300, f"answered {status}", refused, response.decode(said[:SAID_MAX]))
+    text, pause_s = response.decode(said[:SAID_MAX]), _pause_s(response.headers.get("Retry-After", ""))
+    return DeliveryResult(200 <= status < 300, f"answered {status}", status in BAD_CONTENT, text, pause_s)
+
+
+def _pause_s(retry_after: str) -> float:
+    """The seconds that a ``Retry-After`` asks for, as a number or a date; 0 if it is neither."""
+    if re.fullmatch(r"\d+(\.\d+)?", retry_after.strip()):
+        return min(float(retry_after), RETRY_AFTER_MAX_S)
+    try:
+        seconds = parsedate_to_datetime(retry_after).timestamp() - time.time()
+    except (ValueError, OverflowError):
+        return 0.0
+    return min(max(0.0, seconds), RETRY_AFTER_MAX_S)
 
 
 def _failure(error: OSError, limit_s: float) -> str:
@@ -137,13 +185,23 @@ def run(command: Sequence[str], body: bytes, told: Mapping[str, str], limit_s: f
             )
         except OSError as error:
             return DeliveryResult(False, f"cannot be started: {error.strerror}")
-        try:
-            code = process.wait(limit_s)
-        except subprocess.TimeoutExpired:
+        code = _exit_code(process, said, limit_s)
+        if code is None:
             os.killpg(process.pid, signal.SIGKILL)  # a session of its own: with whatever it started
             process.wait()
             return DeliveryResult(False, f"did not end within {limit_s:g} s", said=_text(said))
         return DeliveryResult(code == 0, f"ended with code {code}", said=_text(said))
+
+
+def _exit_code(process: subprocess.Popen[bytes], output: IO[bytes], limit_s: float) -> int | None:
+    """Wait for a command to end; None if it does not in time."""
+    deadline_s = time.monotonic() + limit_s
+    while time.monotonic() < deadline_s:
+        with suppress(subprocess.TimeoutExpired):
+            return process.wait(TRIM_S)
+        if os.fstat(output.fileno()).st_size > SAID_MAX:
+            output.truncate(SAID_MAX)
+    return process.poll()
 
 
 def _scratch_file() -> IO[bytes]:

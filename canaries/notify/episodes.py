@@ -46,6 +46,10 @@ class Notice:
     link: str = ""
     more_within_s: float = 0.0
     """How soon the alarms of other endpoints are likely to change in the same way; 0 if none is."""
+    severity_is_label: bool = True
+    """False if an earlier release began the episode: Alertmanager knows an alert by its labels, so they must stay."""
+    incident: str = ""
+    """For PagerDuty, the ID of the incident that this opens, repeats or resolves; empty if it does none of these."""
 
     @property
     def id(self) -> str:
@@ -73,7 +77,7 @@ class Episodes:
     before an alarm its cause may lie. ``game_day`` names the playbook, if any, and marks all alarms as practice."""
 
     def __init__(self, watched: str, look_back_s: float, game_day: str = "", link: str = "") -> None:
-        self._link = link
+        self.link = link
         self._game_day = game_day
         self.watched = watched
         self.on: MutableMapping[str, Notice] = {}
@@ -122,9 +126,9 @@ class Episodes:
         return self.on[name]
 
     def _link_to(self, endpoint: str) -> str:
-        if "{endpoint}" in self._link and not endpoint:
-            return urljoin(self._link, "/")
-        return self._link.replace("{endpoint}", quote(endpoint, safe=""))
+        if "{endpoint}" in self.link and not endpoint:
+            return urljoin(self.link, "/")
+        return self.link.replace("{endpoint}", quote(endpoint, safe=""))
 
     def _fault(self, name: str, state: str, boot_s: float) -> None:
         if state != "healed":

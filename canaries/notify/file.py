@@ -7,7 +7,10 @@ a value of this file.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+import re
+import shlex
+import shutil
+from collections.abc import Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal
@@ -26,6 +29,13 @@ EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RECEIVERS_MAX: Final = 20
 SECRET_MIN: Final = 4
 """Shorter values are not masked: they are not secrets, and would match everywhere."""
+TOKEN_MIN: Final = 8
+"""A part of a secret that is so long is also masked where it stands alone."""
+PLAIN_WORDS: Final = re.compile(r"[A-Za-z][a-z]{0,14}([-_][A-Za-z][a-z]{0,14})*")
+"""Such as a misspelt field or the name of a header, which a refusal must show."""
+SHELL_WORDS: Final = frozenset(("|", "||", "&&", ";", "<", ">", ">>", "2>&1"))
+NEVER_RESOLVED: Final = frozenset(("opsgenie", "jira", "splunk", "victorops", "pagertree"))
+"""Services of Apprise with incidents that a later message cannot name."""
 
 
 def _url(text: str) -> str:
@@ -78,7 +88,9 @@ class Receiver(_Model):
     name: str = Field(pattern=r"^[A-Za-z0-9][\w.-]{0,63}$", description="name shown in the terminal and event log")
     webhook: Url | None = Field(default=None, description="a URL that takes a POST for each alarm and for its end")
     format: Literal["json", "slack"] = Field(default="json", description="the webhook's payload format")
-    command: list[Argument] = Field(default=[], description="a program and its arguments; no shell reads them")
+    command: list[Argument] = Field(
+        default=[], description="a program and its arguments, as a list or one line; no shell runs them"
+    )
     apprise: AppriseUrl | None = Field(default=None, description="the Apprise URL of a mail or push service")
     alertmanager: Url | None = Field(default=None, description="the URL of an Alertmanager, without /api/v2")
     grafana: Url | None = Field(
@@ -94,7 +106,9 @@ class Receiver(_Model):
         "Default: 1m for an Alertmanager, otherwise 0",
     )
     match: dict[str, str] = Field(
-        default={}, description="only alarms with all these labels, or this severity; an empty value: without the label"
+        default={},
+        description="only alarms with all these labels, this severity or this endpoint; a|b: either value; "
+        "an empty value: without the label",
     )
     gather: Seconds = Field(
         default=12.0,
@@ -112,6 +126,39 @@ class Receiver(_Model):
     def is_read_by_people(self) -> bool:
         """Whether the receiver gets one message for an outage, instead of one for each alarm."""
         return self.format == "slack" or self.apprise is not None
+
+    @property
+    def services(self) -> list[str]:
+        """The schemes of the Apprise URLs, of which there may be several."""
+        return re.findall(r"(?:^|[\s,])(\w+)://", (self.apprise or "").lower())
+
+    @property
+    def is_pagerduty(self) -> bool:
+        """Whether messages to the receiver open and resolve incidents."""
+        return self.services == ["pagerduty"]
+
+    @property
+    def arguments(self) -> list[str]:
+        """The command's program and arguments. One line is split as a shell would, unless it is a program's path."""
+        if len(self.command) != 1 or shutil.which(self.command[0]):
+            return self.command
+        try:
+            return shlex.split(self.command[0]) or self.command
+        except ValueError:
+            return self.command
+
+    def objections(self) -> Iterator[str]:
+        """What will not work as meant. These are no errors, since earlier releases have started with them."""
+        if self.command and not shutil.which(self.arguments[0]):
+            yield "has a 'command' whose program is not found, or may not be run"
+        if len(self.command) == 1 and SHELL_WORDS.intersection(self.arguments):
+            yield "has a 'command' with a pipe or a redirection, but no shell runs it: write [sh, -c, '...']"
+        if "pagerduty" in self.services and not self.is_pagerduty:
+            yield "cannot resolve incidents: give PagerDuty a receiver of its own"
+        if self.is_pagerduty and self.heartbeat_s:
+            yield "gets no heartbeats, since each would open an incident"
+        if NEVER_RESOLVED.intersection(self.services):
+            yield "opens incidents that must be resolved by hand: reach that service through an Alertmanager"
 
     @property
     def heartbeat_s(self) -> float:
@@ -151,6 +198,10 @@ class NotifyFile(_Model):
     link: Url | None = Field(default=None, description="a link in each notification; {endpoint} is the endpoint's name")
     receivers: list[Receiver] = Field(min_length=1, max_length=RECEIVERS_MAX)
 
+    def warnings(self) -> list[str]:
+        """What will not work as meant, whatever is watched."""
+        return [f"receiver {receiver.name} {text}" for receiver in self.receivers for text in receiver.objections()]
+
     @model_validator(mode="after")
     def named_apart(self) -> NotifyFile:
         """Validate that receiver names are unique, as the event log identifies receivers by name."""
@@ -186,13 +237,10 @@ class Secrets:
 
     def __init__(self, used: Mapping[str, str], file: NotifyFile | None = None) -> None:
         hidden = {value: f"${{{name}}}" for name, value in used.items()}
-        for receiver in file.receivers if file else ():
-            parts = [
-                urlsplit(url) for url in (receiver.webhook, receiver.alertmanager, receiver.grafana) if url is not None
-            ]
-            typed = [text for part in parts for text in (part.path, part.query)]
-            for text in (*typed, receiver.apprise or "", *receiver.headers.values(), *receiver.command[1:]):
-                hidden.setdefault(text, "***")
+        for text in _possible_secrets(file) if file else ():
+            # An answer may quote a token without its "Bearer", or without the rest of its path.
+            for part in (text, *re.findall(rf"[^\s/&=:@,]{{{TOKEN_MIN},}}", text)):
+                hidden.setdefault(part, "***")
         spelled = {form: shown for text, shown in hidden.items() for form in (text, quote(text), quote(text, safe=""))}
         self._hidden = sorted(((t, s) for t, s in spelled.items() if len(t) >= SECRET_MIN), key=lambda it: -len(it[0]))
 
@@ -203,14 +251,37 @@ class Secrets:
         return text
 
 
+def _possible_secrets(file: NotifyFile) -> Iterator[str]:
+    yield urlsplit(file.link or "").query
+    for receiver in file.receivers:
+        address = urlsplit(receiver.webhook or receiver.alertmanager or receiver.grafana or "")
+        yield from (address.path, address.query, receiver.apprise or "")
+        yield from (*receiver.headers.values(), *receiver.arguments[1:])
+
+
 def load(name: str, environment: Mapping[str, str] = os.environ) -> tuple[NotifyFile, Secrets]:
     """Read and check a notify file; ``-`` is standard input. Raises :class:`DocumentError` with every mistake."""
     path = Path(source.STANDARD_INPUT if name == "-" else name)
     text = source.read_text(path)
     variables = Variables(environment, settable=False)
     shown = source.name_of(path)
-    file, document = KIND.read(text, shown, variables)
-    if file is None or document.problems:
+    try:
+        file, document = KIND.read(text, shown, variables)
+        problems: Sequence[str] = in_order(document.problems)
+    except DocumentError as error:
+        file, problems = None, error.problems
+    if file is None or problems:
         hidden = Secrets(variables.used)
-        raise DocumentError(shown, [hidden.mask(problem) for problem in in_order(document.problems)])
+        raise DocumentError(shown, [_without_tokens(hidden.mask(problem), text) for problem in problems])
     return file, Secrets(variables.used, file)
+
+
+def _without_tokens(problem: str, text: str) -> str:
+    """Mask the URLs and tokens that a problem quotes from a file's text: a mistake can put them even in a key."""
+    variables = re.findall(r"\$\{(\w+)(?:\}|:-)", text)
+
+    def masked(match: re.Match[str]) -> str:
+        is_harmless = match[0] in variables or PLAIN_WORDS.fullmatch(match[0])
+        return "***" if match[0] in text and not is_harmless else match[0]
+
+    return re.sub(rf"\w+://[^\s']*\w|[\w+-]{{{TOKEN_MIN},}}", masked, problem)

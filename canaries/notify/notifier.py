@@ -9,15 +9,16 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from itertools import dropwhile
 from typing import Any, Final, Literal, Protocol
 
-from canaries.notify.bodies import labels
 from canaries.notify.delivery import DeliveryResult, deliver
 from canaries.notify.episodes import Episodes, Notice
 from canaries.notify.file import NotifyFile, Receiver
+from canaries.notify.labelling import Match, traits
 from canaries.notify.marks import GameDayMarks
-from canaries.notify.outbox import NEVER, Digests, NoticeQueue, RepeatedAlarms
+from canaries.notify.outbox import NEVER, Digests, IncidentDigests, NoticeQueue, RepeatedAlarms
 from canaries.notify.store import Store
 
 WATCHING: Final = "blackstart-canaries-watch"
@@ -42,6 +43,9 @@ class Sender:
         self, receiver: Receiver, outbox: NoticeQueue, store: Store, report: DeliveryReport, alive: Callable[[], bool]
     ) -> None:
         self.receiver = receiver
+        self.is_listed = True
+        """Whether the notify file still has the receiver. If not, what it has missed waits for its return."""
+        self._match = Match(receiver.match)
         self._alive = alive
         self._outbox = outbox
         self._store = store
@@ -57,9 +61,18 @@ class Sender:
     def start(self) -> None:
         self._thread.start()
 
+    def change(self, receiver: Receiver, outbox: NoticeQueue) -> None:
+        """Go on with other settings, and try at once. A delivery that is under way still counts."""
+        with self._changed:
+            outbox.take_over(self._outbox)
+            self.receiver, self._match, self._outbox = receiver, Match(receiver.match), outbox
+            self.is_listed, self._failing = True, False
+            self._changed.notify_all()
+
     def add(self, notice: Notice) -> None:
         """Queue a notification if it is meant for this receiver; returns at once."""
-        if notice.state == "fired" and not self._matches(notice):
+        is_beginning = notice.state in ("fired", "began")
+        if is_beginning and not (self.is_listed and self._match.takes(traits(notice))):
             return
         with self._changed:
             self._dropped += self._outbox.add(notice, time.monotonic())
@@ -68,10 +81,6 @@ class Sender:
     def add_delivered(self, notice: Notice) -> None:
         """Record a firing that the receiver got from earlier canaries, so that it gets the clearing."""
         self._outbox.firing[notice.alarm] = notice
-
-    def _matches(self, notice: Notice) -> bool:
-        present = {"severity": notice.severity, **labels(notice)}
-        return all(present.get(name, "") == value for name, value in self.receiver.match.items())
 
     def hurry(self) -> None:
         """Send the changes that are being gathered now."""
@@ -83,7 +92,7 @@ class Sender:
         """Keep delivering until the deadline (monotonic), then stop and report the undelivered notifications."""
         with self._changed:
             # A success that nobody wrote down would be repeated by the next canaries.
-            while self._telling or ((self._sending or self._outbox.left()) and not self._failing):
+            while self._telling or ((self._sending or self._outbox.left()) and self.is_listed and not self._failing):
                 if not self._changed.wait(max(0.0, deadline_s - time.monotonic())):
                     break
             self._closed = True
@@ -98,14 +107,14 @@ class Sender:
                 while not (notices := self._next()):
                     if self._closed:
                         return
-                    due = self._outbox.due_s()
+                    due = self._outbox.due_s() if self.is_listed else NEVER
                     self._changed.wait(None if due == NEVER else max(0.01, due - time.monotonic()))
-                self._sending = True
+                self._sending, receiver = True, self.receiver
                 dropped, self._dropped = self._dropped, []
             if dropped:
                 self._report(self.receiver.name, "given-up", dropped, "too many alarms are waiting")
             self._store.wait_until_saved()
-            answer = deliver(self.receiver, notices)
+            answer = deliver(receiver, notices)
             with self._changed:
                 if self._closed:
                     return
@@ -120,7 +129,7 @@ class Sender:
     def _next(self) -> tuple[Notice, ...]:
         """Take the notifications that are due from the outbox, omitting heartbeats if alarm evaluation has stalled."""
         now_s = time.monotonic()
-        taken = () if self._closed else self._outbox.take(now_s)
+        taken = () if self._closed or not self.is_listed else self._outbox.take(now_s)
         notices = tuple(it for it in taken if it.state != "heartbeat" or self._alive())
         if taken and not notices:
             self._outbox.told((), now_s)
@@ -137,6 +146,7 @@ class Sender:
             return [("told", news)] if news or recovered else []
         if not answer.refused:
             self._outbox.failed(now_s)
+            self._outbox.pause_until(now_s + answer.retry_after_s)
         elif dropped := self._outbox.refused(notices, now_s):
             return [("given-up", dropped)]
         return [("failing", news)] if first else []
@@ -170,13 +180,16 @@ class Notifier:
         self._cleared = self._store.notices("cleared")
         """The latest clearing of each alarm."""
         self._marks = GameDayMarks(watched, game_day)
-        self._senders = [
-            Sender(receiver, self._outbox_of(receiver), self._store, self._say, self._is_alive)
-            for receiver in file.receivers
-        ]
-        self._of_alarms = [it for it in self._senders if it.receiver.grafana is None]
-        self._of_faults = [it for it in self._senders if it.receiver.grafana is not None]
+        self._senders = [self._sender_of(receiver) for receiver in file.receivers]
         self._alive_s = time.monotonic()
+
+    @property
+    def _of_alarms(self) -> list[Sender]:
+        return [it for it in self._senders if it.receiver.grafana is None]
+
+    @property
+    def _of_faults(self) -> list[Sender]:
+        return [it for it in self._senders if it.receiver.grafana is not None]
 
     @property
     def firing(self) -> set[str]:
@@ -226,6 +239,24 @@ class Notifier:
         for sender in self._senders:
             sender.start()
 
+    def reload(self, file: NotifyFile) -> None:
+        """Go on with the receivers of another file. Each hears of the firing alarms that are new to it."""
+        with self._store.lock:
+            self._episodes.link = file.link or ""
+            unlisted = {sender.receiver.name: sender for sender in self._senders}
+            for receiver in file.receivers:
+                sender = unlisted.pop(receiver.name, None)
+                if sender is None:
+                    self._senders.append(self._sender_of(receiver))
+                    self._senders[-1].start()
+                elif sender.receiver != receiver or not sender.is_listed:
+                    sender.change(receiver, self._outbox_of(receiver))
+            for sender in unlisted.values():
+                sender.is_listed = False
+            for sender in self._of_alarms:
+                for notice in self._episodes.on.values():
+                    sender.add(notice)
+
     def hear(self, event: Mapping[str, Any]) -> None:
         """Queue the notifications and annotations that a run event causes, without blocking."""
         with self._store.lock:
@@ -265,10 +296,11 @@ class Notifier:
         with self._reporting:
             if self._closed:
                 return
-            try:
+            with suppress(Exception):  # a full disk, or a text that cannot be printed, must not silence later alarms
                 self._report(receiver, result, notices, why)
-            except OSError:
-                pass  # a full disk must not silence the alarms that follow
+
+    def _sender_of(self, receiver: Receiver) -> Sender:
+        return Sender(receiver, self._outbox_of(receiver), self._store, self._say, self._is_alive)
 
     def _outbox_of(self, receiver: Receiver) -> NoticeQueue:
         heartbeat, every_s = None, NEVER
@@ -280,9 +312,15 @@ class Notifier:
             return RepeatedAlarms(*common)
         if not receiver.is_read_by_people:
             return NoticeQueue(*common)
-        remind_s = receiver.remind or NEVER
-        epoch_s = time.time() - time.monotonic()
-        return Digests(*common, gather_s=receiver.gather, remind_s=remind_s, muted=self._muted, epoch_s=epoch_s)
+        settings: dict[str, Any] = {
+            "gather_s": receiver.gather,
+            "remind_s": receiver.remind or NEVER,
+            "muted": self._muted,
+            "epoch_s": time.time() - time.monotonic(),
+        }
+        if receiver.is_pagerduty:
+            return IncidentDigests(self._store, receiver.name, **settings)
+        return Digests(*common, **settings)
 
 
 def _as_event(cleared: Notice) -> dict[str, Any]:

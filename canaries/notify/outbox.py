@@ -2,14 +2,14 @@
 
 A :class:`NoticeQueue` is for receivers that hear once of each alarm and once of its end; a :class:`RepeatedAlarms` is
 for Alertmanager, which takes an alarm for resolved unless it is told again and again; a :class:`Digests` is for
-people, who want one message for one outage.
+people, who want one message for one outage; an :class:`IncidentDigests` is for PagerDuty.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from canaries.alarms.evaluation import REGIONAL
 from canaries.notify.episodes import Notice
@@ -97,6 +97,14 @@ class NoticeQueue:
     def failed(self, now_s: float) -> None:
         """Record a failed delivery attempt, which is retried for as long as it takes."""
         self._pauses.failed(now_s)
+
+    def pause_until(self, until_s: float) -> None:
+        """Send nothing before the time that the receiver has asked for."""
+        self._pauses.until_s = max(self._pauses.until_s, until_s)
+
+    def take_over(self, earlier: NoticeQueue) -> None:
+        """Go on from the outbox that the receiver had before its settings changed. Both share the stored lists."""
+        self._taken = earlier._taken
 
     def refused(self, notices: Sequence[Notice], now_s: float) -> list[Notice]:
         """Record that the receiver rejected the content of a message; return the notifications that are dropped.
@@ -271,3 +279,46 @@ class Digests(NoticeQueue):
         if last is None or last.cleared_s is None:
             return -NEVER
         return last.cleared_s - self._epoch_s + AGGREGATE_LAG_S
+
+
+class IncidentDigests(Digests):
+    """An outbox in which each message of firings opens one incident, which the last of their clearings resolves."""
+
+    def __init__(self, store: Store, name: str, **settings: Any) -> None:
+        super().__init__(store, name, **settings)
+        self._open = store.notices(f"incidents/{name}")
+        """The delivered firings whose incidents wait for their clearing, by ID."""
+        self._has_more = False
+
+    def told(self, notices: Sequence[Notice], now_s: float) -> None:
+        super().told(notices, now_s)
+        for notice in notices:
+            if notice.state == "fired":
+                self._open[notice.id] = notice
+            elif notice.state == "cleared":
+                self._open.pop(notice.id, None)
+        if self._has_more:
+            self._gathered_s = now_s
+
+    def _message(self, now_s: float) -> tuple[Notice, ...]:
+        due = super()._message(now_s)
+        message = self._of_one_incident(due) if due else ()
+        self._has_more = len(message) < len(due)
+        return message
+
+    def _of_one_incident(self, due: Sequence[Notice]) -> tuple[Notice, ...]:
+        if firings := [notice for notice in due if notice.state == "fired"]:
+            # A retry must name the same incident, and the aggregate alarm is not in every attempt.
+            first = min(firings, key=lambda notice: notice.alarm == REGIONAL)
+            return tuple(replace(notice, incident=first.id) for notice in firings)
+        incident = self._incident_of(due[0])
+        members = {notice.id: notice for notice in due if self._incident_of(notice) == incident}
+        others_fire = any(it.incident == incident and it.id not in members for it in self._open.values())
+        if others_fire and due[0].state == "cleared":
+            incident = ""
+        return tuple(replace(notice, incident=incident) for notice in members.values())
+
+    def _incident_of(self, notice: Notice) -> str:
+        """The incident of an episode; empty if an earlier release has opened it, which gave it no name."""
+        firing = self._open.get(notice.id)
+        return firing.incident if firing else ""

@@ -1,7 +1,8 @@
 """Keeps firing alarms and undelivered notifications across restarts, in ``canaries/outbox.sqlite``.
 
 Memory holds everything, so that paging never depends on the disk. A thread copies the changes to the file, as many in
-one synced transaction as have come since the last. After an error, it tries to write the whole state until that works.
+one synced transaction as have come since the last. After an error, it tries to write the whole state until that works,
+and meanwhile keeps it in a spare file.
 """
 
 from __future__ import annotations
@@ -9,18 +10,22 @@ from __future__ import annotations
 import json
 import sqlite3
 import threading
+import time
 from collections import OrderedDict, UserDict
 from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
 from canaries.notify.episodes import Notice
+from canaries.notify.spare import Spare
 
 FILE: Final = "outbox.sqlite"
 RETRY_S: Final = 5.0
+SPARE_PAUSE_S: Final = 0.25
+"""The least time between two copies of the whole state in the spare file."""
 PATIENCE_S: Final = 2.0
 """How long a page waits for a disk that hangs."""
 SCHEMA: Final = "CREATE TABLE IF NOT EXISTS notices (list TEXT, key TEXT, notice TEXT, UNIQUE (list, key))"
@@ -68,8 +73,9 @@ class Store:
 
     def notices(self, name: str) -> StoredNotices:
         """The list of this name. Lists that nobody asks for before :meth:`start` are deleted."""
-        self._lists[name] = StoredNotices(name, self._record)
-        self._lists[name].update(self._earlier.pop(name, {}))
+        if name not in self._lists:
+            self._lists[name] = StoredNotices(name, self._record)
+            self._lists[name].update(self._earlier.pop(name, {}))
         return self._lists[name]
 
     def start(self) -> None:
@@ -103,13 +109,11 @@ class Store:
     def _read(self, path: Path) -> dict[str, dict[str, Notice]]:
         lists: dict[str, dict[str, Notice]] = {}
         try:
-            if not path.exists():
+            rows = _stored_rows(path)
+            if rows is None:
                 return {}
-            with closing(_connect(path)) as db:
-                if not db.execute("SELECT 1 FROM sqlite_master").fetchall():
-                    return {}
-                for name, key, text in db.execute("SELECT * FROM notices ORDER BY rowid"):
-                    lists.setdefault(name, {})[key] = Notice(**json.loads(text))
+            for name, key, fields in rows:
+                lists.setdefault(name, {})[key] = Notice(**{"severity_is_label": False, **fields})
         except (OSError, sqlite3.Error, ValueError, TypeError) as error:
             self._damaged = True
             self._say(f"{FILE} cannot be read ({error}); notifications are recovered from the event log")
@@ -125,31 +129,49 @@ class Store:
                     _set_aside(path)
                     self._damaged = False
                 with closing(_connect(path)) as db:
-                    self._write_until_closed(db)
+                    self._write_until_closed(db, Spare(path))
                 return
             except (OSError, sqlite3.Error) as error:
                 # A full or failing disk raises a subclass, and leaves the file as it was.
                 self._damaged |= type(error) is sqlite3.DatabaseError
                 if not self._failing:
                     self._say(f"{FILE} cannot be written ({error}); notifications are sent from memory")
+            self._write_spare(Spare(path), time.monotonic() + RETRY_S)
             if is_last_try:
                 return
+
+    def _write_spare(self, spare: Spare, until_s: float) -> None:
+        """Copy all lists to the spare file, and again after changes, until it is time to try the database."""
+        while True:
+            with self._changed:
+                self._changes.clear()
+                state = self._whole_state()
+            spare.write(json.dumps(msgspec.to_builtins(state)).encode())
             with self._changed:
                 self._failing = True
-                self._changes.clear()
                 self._changed.notify_all()
-                self._changed.wait_for(lambda: self._closed, RETRY_S)
+                self._changed.wait_for(lambda: self._closed, min(SPARE_PAUSE_S, RETRY_S))
+                self._changed.wait_for(lambda: self._changes or self._closed, until_s - time.monotonic())
+                if self._closed or time.monotonic() >= until_s:
+                    return
 
-    def _write_until_closed(self, db: sqlite3.Connection) -> None:
+    def _whole_state(self) -> list[Change]:
+        return [(name, *item) for name, notices in self._lists.items() for item in notices.items()]
+
+    def _write_until_closed(self, db: sqlite3.Connection, spare: Spare) -> None:
         """Replace the file's content with all lists, and then write their changes as they come."""
         db.executescript(f"PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; BEGIN; {SCHEMA}; DELETE FROM notices")
         with self._changed:
-            self._changes = [(name, *item) for name, notices in self._lists.items() for item in notices.items()]
+            self._changes = self._whole_state()
+        is_first = True
         while True:
             with self._changed:
                 changes, self._changes = self._changes, []
                 recorded = self._recorded
             _commit(db, changes)
+            if is_first:
+                spare.erase()
+                is_first = False
             if self._failing:
                 self._say(f"{FILE} is written again")
             with self._changed:
@@ -163,6 +185,18 @@ class Store:
     def _say(self, text: str) -> None:
         with suppress(OSError):  # the terminal may be a file on the same disk
             self._warn(text)
+
+
+def _stored_rows(path: Path) -> list[Any] | None:
+    """The list, key and fields of each notification; None if nothing was ever stored. A spare copy is the newer one."""
+    if copy := Spare(path).read():
+        return list(json.loads(copy))
+    if not path.exists():
+        return None
+    with closing(_connect(path)) as db:
+        if not db.execute("SELECT 1 FROM sqlite_master").fetchall():
+            return None
+        return [(name, key, json.loads(text)) for name, key, text in db.execute("SELECT * FROM notices ORDER BY rowid")]
 
 
 def _connect(path: Path) -> sqlite3.Connection:

@@ -332,7 +332,7 @@ def test_labels_and_annotations_reach_receivers_and_practice_is_told_from_an_out
     (alert,) = bodies.as_alerts([down], 1e9)
     assert alert["annotations"] == {"summary": bodies.summary(down), "severity": "critical", "doc": "u"}
     assert bodies.as_json(down, 1e9)["annotations"] == {"doc": "u"}
-    assert bodies.as_slack([down])["text"].endswith("\ndoc: u")
+    assert bodies.as_slack(bodies.Digest([down]).versions())["text"].endswith("\ndoc: u")
     assert (anything.availability, anything.threshold) == (None, None)
     assert "annotations" not in bodies.as_json(anything, 1e9)
 

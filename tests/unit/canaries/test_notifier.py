@@ -195,9 +195,10 @@ def test_what_was_heard_is_written_down_before_the_canaries_end(monkeypatch: pyt
         assert told.results("hook") == ["told"]
 
 
-def test_alarms_go_on_where_nothing_more_can_be_written_down(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("error", [OSError(errno.ENOSPC, "No space left on device"), UnicodeError()])
+def test_alarms_go_on_where_nothing_more_can_be_written_down(monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
     def full(*_: object) -> None:
-        raise OSError(errno.ENOSPC, "No space left on device")
+        raise error
 
     monkeypatch.setattr(Told, "_report", full)
     with receiving() as receiver:
@@ -241,7 +242,7 @@ def test_apprise_delivers_and_keeps_its_url_secret() -> None:
         assert deliver(Wanted(name="a", apprise=f"json://127.0.0.1:{receiver.port}", timeout=60), notices).ok
         assert receiver.heard[0].body["message"] == "x fired on cart: 503"
     answer = deliver(Wanted(name="a", apprise="nonsense://secret", timeout=60), notices)
-    assert answer == (False, "has a URL that Apprise does not understand", False, "")
+    assert answer == (False, "has a URL that Apprise does not understand", False, "", 0.0)
 
 
 def test_a_command_gets_the_alarm_on_its_input_and_in_its_environment(tmp_path: Path) -> None:
@@ -269,6 +270,12 @@ def test_a_command_that_fails_is_said_to(command: list[str], why: str) -> None:
     notice = Notice(alarm="x", state="test", watched="c", since_s=0.0)
     answer = deliver(Wanted(name="x", command=command, timeout=0.5), [notice])
     assert (answer.ok, answer.why) == (False, why)
+
+
+def test_the_output_of_a_command_does_not_pile_up_in_memory() -> None:
+    program = "import os\nos.write(1, bytes(1 << 20))\nwhile os.fstat(1).st_size >= 1 << 20: pass"
+    notice = Notice(alarm="x", state="fired", watched="c", since_s=0.0, why="longer than a variable may be" * 9000)
+    assert deliver(Wanted(name="x", command=[sys.executable, "-c", program]), [notice]).ok
 
 
 def test_slack_reads_no_markup_out_of_names() -> None:

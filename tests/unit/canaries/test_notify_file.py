@@ -70,3 +70,45 @@ def test_mistakes_are_told_and_secrets_are_not(tmp_path: Path, receiver: str, wa
 @pytest.mark.parametrize(("way", "every_s"), [("alertmanager", 60), ("heartbeat: 0, alertmanager", 0), ("webhook", 0)])
 def test_only_an_alertmanager_gets_heartbeats_unasked(tmp_path: Path, way: str, every_s: int) -> None:
     assert load(written(tmp_path, f"{{name: x, {way}: 'http://h/'}}"))[0].receivers[0].heartbeat_s == every_s
+
+
+@pytest.mark.parametrize(
+    ("fields", "objection"),
+    [
+        ("command: touch paged", None),
+        ("command: [sh, -c, 'a | b']", None),
+        (f"command: {SECRET} --loud", "is not found"),
+        ("command: touch 'paged", "is not found"),
+        ("command: echo a >> log", "no shell"),
+        ("apprise: 'pagerduty://a@b?click=https://h'", None),
+        ("apprise: 'pagerduty://a@b'\n    heartbeat: 1m", "no heartbeats"),
+        ("apprise: 'json://h, pagerduty://a@b'", "of its own"),
+        ("apprise: 'opsgenie://key'", "by hand"),
+    ],
+)
+def test_what_cannot_work_is_a_warning_since_a_release_has_started_with_it(
+    tmp_path: Path, fields: str, objection: str | None
+) -> None:
+    warnings = load(written(tmp_path, f"name: x\n    {fields}"))[0].warnings()
+    assert [objection in text for text in warnings] == [True] * bool(objection)
+    assert SECRET[:8] not in "".join(warnings)
+
+
+def test_one_line_is_split_unless_it_is_the_path_of_a_program(tmp_path: Path) -> None:
+    program = tmp_path / "my siren"
+    program.touch(0o700)
+    for line, arguments in ((str(program), [str(program)]), ("touch 'a b' c", ["touch", "a b", "c"])):
+        assert load(written(tmp_path, f"name: x\n    command: {line}"))[0].receivers[0].arguments == arguments
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        f"webhook: 'http://h/hooks/{SECRET}/slack'",
+        f"webhook: 'http://h/?a=b&key={SECRET}'",
+        f"webhook: 'http://h/', headers: {{Authorization: Bearer {SECRET}}}",
+        f"command: siren --key={SECRET}",
+    ],
+)
+def test_a_typed_secret_is_masked_where_an_answer_quotes_it_alone(tmp_path: Path, fields: str) -> None:
+    assert load(written(tmp_path, f"{{name: x, {fields}}}"))[1].mask(f"no {SECRET}!") == "no ***!"

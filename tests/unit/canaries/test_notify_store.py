@@ -8,6 +8,7 @@ import shutil
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ import pytest
 
 from canaries.history.series import copy_database
 from canaries.notify import notifier, outbox, store
-from canaries.notify.bodies import digest
+from canaries.notify.bodies import Digest, as_alerts
 from canaries.notify.delivery import DeliveryResult
 from canaries.notify.episodes import Notice
 from canaries.notify.file import NotifyFile, Receiver
@@ -123,7 +124,10 @@ def test_5000_alarms_all_arrive_and_are_one_message_in_a_chat(rig: Rig) -> None:
     wait_until(lambda: len(rig.messages["hook"]) == 5000, 100)
     rig.notifier.close()
     (message,) = rig.messages["chat"]
-    assert digest(message)[:3] == ["Alarms: 5,000 fired", "a0 fired on svc/0: 503", f"{URL}/endpoints/svc%2F0"]
+    subject, *lines = Digest(message).versions()[0].splitlines()
+    assert subject.startswith("Alarms on svc/0, svc/1, ")
+    assert subject.endswith(": 5,000 fired")
+    assert lines[:2] == ["a0 fired on svc/0: 503", f"{URL}/endpoints/svc%2F0"]
 
 
 def test_a_clearing_that_a_power_cut_has_taken_from_the_log_is_still_delivered(rig: Rig) -> None:
@@ -172,3 +176,28 @@ def test_a_damaged_file_on_a_full_disk_stops_no_page_and_is_written_later(rig: R
     rig.away.clear()
     rig.start()
     wait_until(lambda: rig.heard("pager") == [(1, "fired")])
+
+
+def test_an_outbox_of_an_earlier_release_opens_whole_and_its_alerts_keep_their_labels(rig: Rig) -> None:
+    fields = (
+        '{"alarm":"old","state":"fired","watched":"c","since_s":0.5,"cleared_s":null,"az":null,"availability":null,'
+        '"threshold":null,"game_day":"","labels":{},"annotations":{},"why":"","severity":"critical","topic":"",'
+        '"endpoint":"","title":"","link":"","more_within_s":0.0}'
+    )
+    rows = [("episodes", "old"), ("firing/am", "old"), ("firing/hook", "old"), ("waiting/hook", "c/old/500 fired")]
+    with closing(sqlite3.connect(rig.path)) as db, db:
+        db.execute("CREATE TABLE notices (list TEXT, key TEXT, notice TEXT, UNIQUE (list, key))")
+        db.executemany("INSERT INTO notices VALUES (?, ?, ?)", [(*row, fields) for row in rows])
+    rig.start()
+    wait_until(lambda: rig.heard("hook"))
+    rig.crash()
+    rig.start()
+    rig.alarm("old", "cleared")
+    rig.alarm("new", "fired", severity="warning")
+    rig.alarm("labelled", "fired", labels={"severity": "page"})
+    wait_until(lambda: len(rig.heard("am")) >= 3 and len(rig.heard("hook")) == 4)
+    rig.notifier.close()
+    assert (rig.warnings, rig.heard("hook")[:2]) == ([], [(0.5, "fired"), (0.5, "cleared")])
+    alerts = as_alerts([*itertools.chain(*rig.messages["am"]), Notice("beat", "heartbeat", "c", 0.0)], 0.0)
+    severities = {(alert["labels"]["alertname"], alert["labels"].get("severity")) for alert in alerts}
+    assert severities == {("old", None), ("new", "warning"), ("labelled", "page"), ("beat", None)}

@@ -1,0 +1,125 @@
+"""Works out beforehand whom an outage of each endpoint would page, and which receivers no alarm can reach. Pure.
+
+No warning quotes a value of the notify file, since any of them may be a secret.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from canaries.alarms.evaluation import REGIONAL, ZONE, Composite, RefusalRule, Rule, SlowRule
+from canaries.history.catalog import Entry
+from canaries.notify.episodes import Notice
+from canaries.notify.file import NotifyFile, Receiver
+from canaries.notify.labelling import Match, labels_of, severity_of, traits
+from reports.phrases import shortened
+
+
+class Unmatched(NamedTuple):
+    """A name in a receiver's ``match`` with a value that no alarm has, and the values that alarms do have."""
+
+    receiver: str
+    name: str
+    values: Sequence[str]
+
+
+class Routing(NamedTuple):
+    """Where alarms would go. ``each`` is the word for an endpoint."""
+
+    paged: Mapping[str, Sequence[str]]
+    """By endpoint, the receivers that hear of it if this endpoint alone is down."""
+    unreached: Sequence[str]
+    """The receivers that get none of the alarms."""
+    unmatched: Sequence[Unmatched]
+    each: str
+
+    @property
+    def unheard(self) -> list[str]:
+        """The endpoints whose outage pages nobody."""
+        return [name for name, receivers in self.paged.items() if not receivers]
+
+    def warnings(self) -> list[str]:
+        """What is wrong, as sentences."""
+        texts = []
+        if unheard := self.unheard:
+            remedy = "see the receivers' 'match'"
+            texts.append(f"nobody is paged for an outage of {self.each} {shortened(unheard)}: {remedy}")
+        texts += [f"receiver {name} gets no alarm: none fits its 'match'" for name in self.unreached]
+        for receiver, name, values in self.unmatched:
+            there = f"alarms have {shortened(values)}" if values else "no alarm has that label"
+            texts.append(f"receiver {receiver} matches a value of '{name}' that no alarm has; {there}")
+        return texts
+
+
+def route(
+    file: NotifyFile, entries: Sequence[Entry], rules: Sequence[Rule], watched: str, each: str = "endpoint"
+) -> Routing:
+    """Route the alarms of ``rules``, which are all that can fire: the built-in ones and the user's.
+
+    ``watched`` is the value of that label. A composite rule comes after its members, as on the board.
+    """
+    by_name = {entry.name: entry for entry in entries}
+    alarms = {rule.name: _traits_of(rule, by_name, watched, each) for rule in rules}
+    receivers = [receiver for receiver in file.receivers if receiver.grafana is None]
+    outages = _outages(rules, by_name, each)
+    paged: dict[str, list[str]] = {name: [] for name in by_name}
+    unreached, unmatched = [], []
+    for receiver in receivers:
+        match = Match(receiver.match)
+        heard: set[str] = set()
+        for alarm, endpoints in outages.items():
+            if endpoints and match.takes(alarms[alarm]):
+                heard.update(endpoints)
+        for name in heard:
+            paged[name].append(receiver.name)
+        standing = _without_game_day(receiver)
+        if not any(map(standing.takes, alarms.values())):
+            unreached.append(receiver.name)
+        unmatched += _unmatched(receiver.name, standing, alarms.values())
+    return Routing(paged, unreached, unmatched, each)
+
+
+def _traits_of(rule: Rule, entries: Mapping[str, Entry], watched: str, each: str) -> dict[str, str]:
+    entry = entries.get(rule.zone or "")
+    endpoint = entry.name if entry and each != ZONE else ""
+    labels, severity = labels_of(rule, entry), severity_of(rule, entry)
+    return traits(
+        Notice(rule.name, "fired", watched, 0.0, az=rule.zone, labels=labels, severity=severity, endpoint=endpoint)
+    )
+
+
+def _outages(rules: Sequence[Rule], entries: Mapping[str, Entry], each: str) -> dict[str, Collection[str]]:
+    """By alarm, the endpoints that make it notify when they are down, each by itself."""
+    outages: dict[str, Collection[str]] = {}
+    for rule in rules:
+        if isinstance(rule, Composite):
+            firing = Counter(name for member in rule.members for name in outages.get(member, ()))
+            outages[rule.name] = [name for name, count in firing.items() if count >= rule.count]
+        elif not isinstance(rule, SlowRule | RefusalRule):  # these judge only answers
+            outages[rule.name] = _able_to_fire(rule, entries)
+    if len(entries) == 1 and f"cfa-{each}-{next(iter(entries))}" in outages:
+        outages.pop(REGIONAL, None)  # it would repeat the only endpoint's alarm, and is not sent
+    return outages
+
+
+def _able_to_fire(rule: Rule, entries: Mapping[str, Entry]) -> list[str]:
+    """The endpoints with so large a share of a rule's probes that availability is too low without them."""
+    scope = [rule.zone] if rule.zone else rule.zones or entries
+    rates = {name: 1 / entries[name].interval_s for name in scope if name in entries}
+    total = sum(rates.values())
+    return [name for name, rate in rates.items() if round(1 - rate / total, 9) < rule.threshold]
+
+
+def _without_game_day(receiver: Receiver) -> Match:
+    """A receiver's ``match`` without the label that any alarm can get from a fault."""
+    return Match({name: value for name, value in receiver.match.items() if name != "game_day"})
+
+
+def _unmatched(receiver: str, match: Match, alarms: Collection[Mapping[str, str]]) -> Iterator[Unmatched]:
+    for name, choices in match.choices.items():
+        values = {alarm.get(name, "") for alarm in alarms}
+        is_literal = any("|" in value and match.allows(name, value) for value in values)
+        if choices - values - {""} and not is_literal:
+            yield Unmatched(receiver, name, sorted(values - {""}))

@@ -9,19 +9,17 @@ from typing import Any
 
 from canaries.alarms.board import AlarmBoard, alarm_of, own_alarm_of
 from canaries.alarms.evaluation import REGIONAL, ZONE, AlarmChange, Composite, RefusalRule, Rule, SlowRule
-from canaries.alarms.watchdog import FILE_REFUSED
 from canaries.conditions import ConditionRule
-from canaries.history.catalog import Severity
+from canaries.history.catalog import Entry
 from canaries.history.incidents import Incident, Incidents, Topic
 from canaries.monitor.canary_run import CanaryRun, unfinished
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
+from canaries.notify.labelling import labels_of, severity_of
 from canaries.trouble import Trouble
 from reports.phrases import latency, percent, shortened
 
 Fields = dict[str, Any]
-WARNING_LABELS = ("warning", "warn", "ticket", "info")
-"""Values of a user's label ``severity`` that wake nobody."""
 PAGE_DELAY_MAX_S = 60.0
 
 
@@ -132,7 +130,8 @@ class Announcer:
         self._say(f"{text}: {why}" if why else text, style)
 
     def _open_incident(self, rule: Rule, why: str, at: float) -> None:
-        incident = Incident(rule.zone or "", at, rule.name, self._topic(rule), self._severity(rule), why)
+        severity = severity_of(rule, self._entry(rule))
+        incident = Incident(rule.zone or "", at, rule.name, self._topic(rule), severity, why)
         self.firing[rule.name] = incident
         # Customers would later take it for an outage.
         is_planned = self._excuses.is_in_maintenance(incident.endpoint, at) and self._is_held(rule)
@@ -150,10 +149,11 @@ class Announcer:
         board, rule = self._board, change.rule
         is_custom = rule.annotations or (board.own and rule.name not in board.built_in)
         fields = own_alarm_of(change) if is_custom else alarm_of(change, board.threshold)
-        fields |= {"severity": self._severity(rule), "topic": self._topic(rule)}
-        if labels := self._labels(rule):
+        entry = self._entry(rule)
+        fields |= {"severity": severity_of(rule, entry), "topic": self._topic(rule)}
+        if labels := labels_of(rule, entry):
             fields["labels"] = labels
-        if board.each != ZONE and (entry := self._excuses.entries.get(rule.zone or "")):
+        if board.each != ZONE and entry is not None:
             fields |= {"endpoint": entry.name, "title": entry.title}
         if isinstance(rule, RefusalRule):
             error = self._trouble.refusals.get(change.zone or "", "an error")
@@ -162,12 +162,8 @@ class Announcer:
             fields["duplicate"] = True  # of the only endpoint's own alarm
         return fields
 
-    def _labels(self, rule: Rule) -> dict[str, str]:
-        entry = self._excuses.entries.get(rule.zone or "")
-        if entry is None:
-            return dict(rule.labels)
-        group = {"group": entry.group} if entry.group else {}
-        return {**group, **entry.labels, **rule.labels}
+    def _entry(self, rule: Rule) -> Entry | None:
+        return self._excuses.entries.get(rule.zone or "")
 
     def _topic(self, rule: Rule) -> Topic:
         if isinstance(rule, ConditionRule):
@@ -176,13 +172,6 @@ class Announcer:
         if rule.name in self._own or isinstance(rule, RefusalRule):
             return "monitor"
         return "availability" if _limit_ms(rule) is None else "latency"
-
-    def _severity(self, rule: Rule) -> Severity:
-        if label := self._labels(rule).get("severity"):
-            return "warning" if label.lower() in WARNING_LABELS else "critical"
-        if isinstance(rule, ConditionRule):
-            return "critical" if self._topic(rule) == "data" else "warning"
-        return "warning" if isinstance(rule, SlowRule) or rule.name == FILE_REFUSED else "critical"
 
     def _why(self, change: AlarmChange) -> str:
         """The reason for a change in the user's words, if its availability would not say enough."""

@@ -25,6 +25,9 @@ from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from canaries.history.series import copy_database
 from canaries.monitor.backlog import DISK_ERRORS, Backlog
+from canaries.notify.file import NotifyFile
+from canaries.notify.spare import Spare
+from canaries.notify.store import FILE as OUTBOX
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
@@ -125,8 +128,15 @@ class CanaryRun:
         for event in self.remembered("alarm"):
             (self.firing.add if event["state"] == "fired" else self.firing.discard)(event["name"])
         self.listener: EventListener | None = None
+        self.receivers: NotifyFile | None = None
+        """The notify file that is in force, if there is one."""
         self.update_plan(watched.plan)
         self.emit("run", state="begin", playbook="canaries", cluster=watched.id, again=again)
+
+    @property
+    def label(self) -> str:
+        """The label ``watched``. It is the name at the first start: receivers route by it, and IDs contain it."""
+        return str(self.watched.plan.extra.get("watched", self.watched.name))
 
     def emit(self, event: str, **fields: Any) -> None:
         """Append to the event log; thread-safe."""
@@ -256,8 +266,9 @@ def _inherit(before: RunDir, run: RunDir) -> None:
     """Carry history, waiting notifications and the list of tables to remove across a reboot."""
     for database in before.canaries.glob("*.sqlite"):
         copy_database(database, run.canaries / database.name)
-    with suppress(FileNotFoundError):
-        shutil.copy(before.canaries / "endpoints.json", run.canaries)
+    for path in (before.canaries / "endpoints.json", Spare(before.canaries / OUTBOX).path):
+        with suppress(FileNotFoundError):
+            shutil.copy(path, run.canaries)
 
 
 def remember(path: Path) -> list[dict[str, Any]]:

@@ -6,9 +6,10 @@ import math
 import signal
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
+from typing import Literal
 
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
@@ -43,6 +44,8 @@ from canaries.monitor.excuses import Excuses, planned_periods
 from canaries.monitor.publisher import Publisher
 from canaries.monitor.silences import read_silences
 from canaries.monitor.watchlist import Watchlist
+from canaries.notify.labelling import NOTIFY_FILE_REFUSED
+from canaries.notify.routing import route
 from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.trouble import Trouble, denial_of, reads_only_mark
@@ -60,6 +63,9 @@ REVIEW_S = 1.0
 CELL_BYTES, PROBE_BYTES = 600, 32
 """The memory of a window."""
 NOTHING_MORE = Watchlist()
+EditedFile = Literal["watch file", "notify file"]
+REFUSED: dict[EditedFile, str] = {"watch file": FILE_REFUSED, "notify file": NOTIFY_FILE_REFUSED}
+"""The alarms for edits that are not in force."""
 
 
 class CanaryWatch:
@@ -111,31 +117,50 @@ class CanaryWatch:
         self._announcer = Announcer(
             canary_run, self._incidents, self._excuses, self.trouble, self._print, lambda: wall_of(boot_s())
         )
-        dead = self._adopt(watchlist, None)
+        self._files: list[EditedFile] = list(REFUSED) if canary_run.receivers else ["watch file"]
+        self._adopt(watchlist, None)
         # Resume the alarm state of earlier canaries in this directory, ignoring stale windows.
         now_s, wall_s = boot_s(), time.time()
         recent = series.since(wall_s - self.board.look_back_s, window_s)
-        self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, dead)
+        self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, self._dead)
         self._announcer.resume(read_incidents(canary_run.run.canaries, since=math.inf))
-        self._begin(canary_run.firing, dead, resumed=not canary_run.first)
+        self._begin(canary_run.firing, resumed=not canary_run.first)
+        for file in self._files:
+            self.accept_edit(file)
 
     def reload(self, watchlist: Watchlist) -> None:
-        """Go on with the fleet's present endpoints. Alarms whose rules are the same keep their state."""
-        firing = set(self.board.firing())
-        self._begin(firing, self._adopt(watchlist, self.board), resumed=True)
+        """Go on with the fleet's present endpoints. Alarms whose rules are the same keep their state.
 
-    def refuse_reload(self, why: str) -> None:
-        self.note(f"the watch file is refused, and the earlier one stays in force: {why}")
+        If it raises, reloading the earlier watchlist puts everything back.
+        """
+        firing = set(self._in_force.firing())
+        self._adopt(watchlist, self._in_force)
+        # Now, so that what fails with this watchlist fails here, and not at the next look.
+        self._update_excuses(wall_of(boot_s()))
+        self._begin(firing, resumed=True)
+        self._publish(boot_s())
+
+    def reroute(self) -> None:
+        """Warn of what the present receivers would miss."""
+        self._begin(set(), resumed=True)
+
+    def accept_edit(self, file: EditedFile) -> None:
+        """Clear the alarm for a refused edit of a file."""
+        self._announce(self.watchdog.report(REFUSED[file], False, boot_s(), f"the {file} is in force"))
+
+    def refuse_edit(self, file: EditedFile, why: str) -> None:
+        """Log why an edit of a file is not in force, and fire the alarm for that."""
+        self.note(f"the {file} is refused, and the earlier one stays in force: {why}")
         # Receivers do not get the reason, which may quote the file.
-        told = "an edit of the watch file is not in force; the canaries' log says why"
-        self._announce(self.watchdog.report(FILE_REFUSED, True, boot_s(), told))
+        told = f"an edit of the {file} is not in force; the canaries' log says why"
+        self._announce(self.watchdog.report(REFUSED[file], True, boot_s(), told))
 
     def note(self, text: str) -> None:
         self.canary_run.emit("note", text=text)
         self._print(text, "yellow")
 
-    def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> Mapping[str, str]:
-        """Set up the alarms for the fleet's endpoints. Returns why some can never fire, by their names."""
+    def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> None:
+        """Set up the alarms for the fleet's endpoints."""
         fleet, each = self.fleet, self.canary_run.watched.each
         entries = {one.az: Entry(name=one.az, url=one.url, interval_s=fleet.interval_s) for one in fleet.endpoints}
         entries |= {entry.name: entry for entry in watchlist.entries}
@@ -149,7 +174,7 @@ class CanaryWatch:
             window_s=self._window_s,
             grace_s=fleet.grace_s,
             sources=self.overview.sources if self.overview else (),
-            reported=(DISK_FULL, FILE_REFUSED),
+            reported=(DISK_FULL, *(REFUSED[file] for file in self._files)),
         )
         self.board: AlarmBoard = AlarmBoard(
             entries,
@@ -178,23 +203,33 @@ class CanaryWatch:
         self._review_at = 0.0
         if self.overview is not None:
             self.overview.watch(fleet.endpoints)
-        return never_firing(watchlist.rules, ProbeSchedule(sent, min(intervals_s), self._window_s))
+        self._dead = never_firing(watchlist.rules, ProbeSchedule(sent, min(intervals_s), self._window_s))
+        """Why some alarms can never fire, by their names."""
 
-    def _begin(self, fired: set[str], dead: Mapping[str, str], *, resumed: bool) -> None:
+    def _begin(self, fired: set[str], *, resumed: bool) -> None:
         """Clear the alarms that had ``fired`` and are gone, record the new ones, and warn of what they cannot see."""
+        self._in_force, dead = self.board, self._dead
         for name in sorted(fired - set(self.board.firing())):
             why = "its rule can never fire" if name in dead else "its endpoint or its rule has gone"
             self._announcer.withdraw(name, why)
-        self._announce(self.watchdog.report(FILE_REFUSED, False, boot_s(), "the watch file is in force"))
-        known = set(self.warnings)
+        of_receivers = self._warnings_of_receivers()
+        known = set(self.warnings) - set(of_receivers)  # a page that would not arrive is worth repeating
         denials = [denial_of(endpoint, self.operations) for endpoint in self.fleet.endpoints if endpoint.denied]
-        self.warnings = [*denials, *dead.values(), *self.watchlist.warnings, *self.canary_run.warnings]
+        self.warnings = [*denials, *dead.values(), *self.watchlist.warnings, *self.canary_run.warnings, *of_receivers]
         limits = {"warnings": self.warnings, "never_firing": list(dead), "read_only": self.read_only}
         standalone = {"each": self.board.each, "resumed": resumed}
         self.canary_run.emit("canaries", state="begin", **self.board.described(), **standalone, **limits)
         for text in self.warnings:
             if text not in known:
                 self.console.print(f"warning: {text}", style="yellow", highlight=False, markup=False, soft_wrap=True)
+
+    def _warnings_of_receivers(self) -> list[str]:
+        file = self.canary_run.receivers
+        if file is None:
+            return []
+        rules = [alarm.rule for alarm in self.board.alarms if alarm.rule.name not in self._dead]
+        routing = route(file, list(self._excuses.entries.values()), rules, self.canary_run.label, self.board.each)
+        return [*file.warnings(), *routing.warnings()]
 
     def until(
         self,
@@ -307,6 +342,9 @@ class CanaryWatch:
             why = f"nothing is recorded in {self.canary_run.run.path.parent}: {backlog.problem}; probes and pages go on"
         self._announce(self.watchdog.report(DISK_FULL, bool(backlog.problem), now_s, why))
         self._announcer.review()
+        self._publish(now_s)
+
+    def _publish(self, now_s: float) -> None:
         catalog = Catalog(endpoints=tuple(self._excuses.entries.values()), quiet=tuple(self._excuses.periods))
         self._publisher.publish(catalog, list(self._announcer.firing.values()), wall_of(now_s))
 

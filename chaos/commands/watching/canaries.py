@@ -26,7 +26,7 @@ from canaries.monitor.endpoints import endpoints_watched, is_paid
 from canaries.monitor.lineage import continued, take_over_series
 from canaries.monitor.local_fleet import LocalFleet, spool
 from canaries.monitor.loop import CanaryWatch
-from canaries.monitor.reloading import Reloader
+from canaries.monitor.reloading import Reloader, reloading
 from canaries.monitor.summary import summary
 from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile
@@ -36,7 +36,7 @@ from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
 from chaos.commands.terminal import at_terminal, console
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
-from chaos.commands.watching.edits import Edition, Edits, active_faults
+from chaos.commands.watching.edits import Edition, Edits, NotifyEdits, active_faults
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
 from chaos.commands.watching.request import WatchRequest, wanted_by
@@ -154,6 +154,7 @@ def canaries(
     if delete_writes:
         Writers(wanted.services, out, warn).delete_all()
         return
+    notify_edits = NotifyEdits(notify)
     receivers = receivers_of(notify, test=test, as_json=as_json)
     written = rules_of(rules, threshold)
     writers_of = partial(allowed_writers, out=out, allowed=allow_writes)
@@ -163,7 +164,7 @@ def canaries(
     else:
         watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
     again = command_of(context, None if wanted.endpoints else watched.id)
-    reporting = Reporting(out, receivers, listening(metrics, listen), as_json)
+    reporting = Reporting(out, receivers, notify_edits, listening(metrics, listen), as_json)
     watch_until(seconds, Edits(wanted, watched, written, reloader, read, writers_of), reporting, again)
 
 
@@ -178,6 +179,7 @@ class Reporting(NamedTuple):
 
     out: Path
     receivers: NotifyFile | None
+    notify_edits: NotifyEdits
     metrics: socket.socket | None
     as_json: bool
 
@@ -185,18 +187,18 @@ class Reporting(NamedTuple):
 def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again: str) -> None:
     """Run the canaries for so long, or until Ctrl-C. ``again`` is the command that restarts them."""
     wanted, writers, watchlist = edits.current
-    spec = wanted.spec
+    spec, notify_edits = wanted.spec, reporting.notify_edits
     writers.prepare()
     canary_run = CanaryRun(edits.watched, reporting.out, again)
     edits.store_objectives(canary_run)
     with (
         hangup_interrupts(),
-        edits.reloader.running(edits.load),
+        reloading({edits.reloader: edits.load, notify_edits.reloader: notify_edits.load}),
         registered(edits.watched) as use,
         spool() as directory,
         running(canary_run, wanted, writers.orders, use, directory) as (fleet, companion, series, overview),
     ):
-        tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window)
+        notifier = tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window)
         watch = CanaryWatch(
             fleet,
             companion,
@@ -210,10 +212,16 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
             console=console(),
             faults_of=active_faults,
         )
+
+        def apply_edits() -> None:
+            edits.apply(watch)
+            if notifier is not None:
+                notify_edits.apply(watch, notifier)
+
         with closing(watch):
             with serving(watch.meter, reporting.metrics):
                 end_s = None if seconds is None else boot_s() + seconds
-                watch.until(end_s, use.told if use else lambda: None, partial(edits.apply, watch))
+                watch.until(end_s, use.told if use else lambda: None, apply_edits)
             problems = fleet.stop()
             watch.finish()
     edits.current.writers.say_what_stays()

@@ -1,14 +1,16 @@
-"""Reads the files of ``blackstart canaries`` at the start, and applies each later edit of its watch file."""
+"""Reads the files of ``blackstart canaries`` at the start, and applies later edits of its watch and notify files."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from fnmatch import filter as matching
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import BlackstartError, InputError
 from canaries.alarms.evaluation import rules_for
 from canaries.monitor.canary_run import CanaryRun, MonitorTarget
@@ -18,6 +20,8 @@ from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader
 from canaries.monitor.watchlist import Watchlist
 from canaries.monitor.writers import Writers
+from canaries.notify.file import NotifyFile, load
+from canaries.notify.notifier import Notifier
 from canaries.rules.budget import store_objectives
 from canaries.rules.objective import DEFAULT
 from canaries.watch.file import ENDPOINTS_MAX
@@ -83,7 +87,7 @@ class Edits:
     def _take(self, edition: Edition | Exception, watch: CanaryWatch) -> None:
         self._waiting, self._due_s = None, 0.0
         if isinstance(edition, Exception):
-            watch.refuse_reload(f"{edition} {getattr(edition, 'hint', None) or ''}".strip())
+            watch.refuse_edit("watch file", _reason(edition))
             return
         self._waiting = edition
         removed = _names(self.current.wanted) - _names(edition.wanted)
@@ -92,10 +96,22 @@ class Edits:
             watch.note(f"the edit would end the alarms of {shortened(failing)}, so it waits for {REMOVAL_S:g} s")
 
     def _enforce(self, edition: Edition, watch: CanaryWatch) -> None:
-        before, self.current = self.current, edition
-        watch.note(f"the watch file is reloaded: {_difference(before.wanted, edition.wanted)}")
+        before = self.current
+        try:
+            self._switch_to(edition, watch)
+        except Exception as error:  # no saved file may end monitoring
+            with suppress(Exception):  # what fails with both files is no reason to stop, either
+                self._switch_to(before, watch)
+            watch.refuse_edit("watch file", _reason(error))
+            return
+        difference = _difference(_names(before.wanted), _names(edition.wanted), "endpoint")
+        watch.note(f"the watch file is reloaded: {difference}")
         for name, what in sorted(edition.writers.writes.items() - before.writers.writes.items()):
             watch.note(f"endpoint {name} gets {what}")
+        watch.accept_edit("watch file")
+
+    def _switch_to(self, edition: Edition, watch: CanaryWatch) -> None:
+        self.current = edition
         if edition.wanted.endpoints and isinstance(watch.fleet, LocalFleet):
             watch.fleet.change(edition.wanted.endpoints, edition.writers.orders)
             watch.canary_run.update_plan(plan_of(edition.wanted.endpoints, edition.wanted.watch_file))
@@ -125,6 +141,52 @@ class Edits:
         return Edition(wanted, self._writers_of(wanted), watchlist._replace(warnings=warnings))
 
 
+class NotifyEdits:
+    """Reloads the notify file, and applies its edits to the running canaries. Make it before the file is first read."""
+
+    def __init__(self, name: str | None) -> None:
+        self.reloader: Reloader[NotifyFile] = Reloader(name)
+        self._name = name or "-"
+
+    def load(self) -> NotifyFile:
+        """Read the notify file again. Raises errors for users."""
+        file, _ = load(self._name)
+        return file
+
+    def apply(self, watch: CanaryWatch, notifier: Notifier) -> None:
+        """Put the latest edit into force, if there is one."""
+        if not self.reloader.results:
+            return
+        file, before = self.reloader.results.pop(), watch.canary_run.receivers
+        if isinstance(file, Exception):
+            watch.refuse_edit("notify file", _reason(file))
+            return
+        assert before is not None
+        try:
+            _switch_receivers(file, watch, notifier)
+        except Exception as error:  # no saved file may end monitoring
+            with suppress(Exception):
+                _switch_receivers(before, watch, notifier)
+            watch.refuse_edit("notify file", _reason(error))
+            return
+        old, new = ({receiver.name for receiver in one.receivers} for one in (before, file))
+        watch.note(f"the notify file is reloaded: {_difference(old, new, 'receiver')}")
+        watch.accept_edit("notify file")
+
+
+def _switch_receivers(file: NotifyFile, watch: CanaryWatch, notifier: Notifier) -> None:
+    watch.canary_run.receivers = file
+    watch.reroute()
+    notifier.reload(file)
+
+
+def _reason(error: Exception) -> str:
+    """Why an edit is refused. Only errors for users are quoted: the text of another may contain a secret."""
+    if isinstance(error, BlackstartError | DocumentError):
+        return f"{error} {getattr(error, 'hint', None) or ''}".strip()
+    return f"it cannot be put into force ({type(error).__name__}); look for an extreme value in the last edit"
+
+
 def active_faults(targets: Path) -> Sequence[str]:
     """The names of the faults that this user has injected into a target file's system."""
     # Only here, since these load the clients of Docker and SSH.
@@ -152,8 +214,7 @@ def _names(wanted: WatchRequest) -> set[str]:
     return {endpoint.az for endpoint in wanted.endpoints}
 
 
-def _difference(before: WatchRequest, after: WatchRequest) -> str:
-    old, new = _names(before), _names(after)
+def _difference(old: set[str], new: set[str], noun: str) -> str:
     changes = {"added": new - old, "removed": old - new}
     parts = [f"{shortened(sorted(names))} {verb}" for verb, names in changes.items() if names]
-    return "; ".join(parts) or "no endpoint is added or removed"
+    return "; ".join(parts) or f"no {noun} is added or removed"

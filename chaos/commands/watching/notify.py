@@ -6,6 +6,7 @@ import json
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from typing import Annotated, Any
 
@@ -14,9 +15,9 @@ import typer
 from blackstart.errors import ExitCode, InputError
 from canaries.monitor.canary_run import CanaryRun
 from canaries.notify.bodies import LISTED_MAX
-from canaries.notify.delivery import deliver
+from canaries.notify.delivery import DeliveryResult, deliver
 from canaries.notify.episodes import Notice
-from canaries.notify.file import NotifyFile, Secrets, load
+from canaries.notify.file import NotifyFile, Receiver, Secrets, load
 from canaries.notify.notifier import Notifier, Result
 from canaries.notify.store import FILE, Store
 from chaos.commands.terminal import console
@@ -26,6 +27,10 @@ NotifyOption = Annotated[
 ]
 TestOption = Annotated[bool, typer.Option("--test", help="Only send a test alarm to each receiver of --notify.")]
 SAID_MAX = 200
+TEST_AGE_S = 600.0
+"""Alertmanager passes an alert on at once if it is older than its route's ``group_wait``."""
+TEST_OPEN_S = 2.0
+"""How long a test's incident stays open, so that it is passed on."""
 WORDS = {
     "told": "was notified",
     "failing": "could not be notified; retrying",
@@ -48,9 +53,11 @@ def receivers_of(name: str | None, *, test: bool, as_json: bool) -> NotifyFile |
 
 def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
     """Send one test alarm to each receiver and print the responses; return the exit code."""
+    for text in file.warnings():
+        _warn(f"warning: {text}")
     notice = Notice(alarm="blackstart-test", state="test", watched="a test", since_s=time.time())
     with ThreadPoolExecutor(len(file.receivers)) as pool:
-        answers = list(pool.map(lambda receiver: deliver(receiver, [notice]), file.receivers))
+        answers = list(pool.map(partial(_try_receiver, notice), file.receivers))
     rows: list[dict[str, Any]] = []
     for receiver, answer in zip(file.receivers, answers, strict=True):
         said = " ".join(secrets.mask(answer.said).split())[:SAID_MAX]
@@ -64,22 +71,42 @@ def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
     return int(ExitCode.PASSED if all(answer.ok for answer in answers) else ExitCode.FAILED)
 
 
-def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float) -> None:
+def _try_receiver(notice: Notice, receiver: Receiver) -> DeliveryResult:
+    """Send a test alarm, and resolve it where it opens an incident."""
+    if receiver.alertmanager is not None:
+        notice = replace(notice, since_s=notice.since_s - TEST_AGE_S)
+    elif receiver.is_pagerduty:
+        notice = replace(notice, incident=notice.id)
+    else:
+        return deliver(receiver, [notice])
+    opened = deliver(receiver, [notice])
+    if opened.ok:
+        time.sleep(TEST_OPEN_S)
+    # Also after a failure, since a message that got no answer may have arrived.
+    resolved = deliver(receiver, [replace(notice, cleared_s=time.time())])
+    if opened.ok and not resolved.ok:
+        return resolved._replace(why=f"took the test alarm, but not its end, so resolve it by hand: it {resolved.why}")
+    return opened
+
+
+def _warn(text: str) -> None:
+    console().print(text, style="yellow", markup=False, soft_wrap=True)
+
+
+def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float) -> Notifier | None:
     """Notify the receivers of this run's alarms until it ends, resuming from any earlier run's state."""
     if file is None:
-        return
-    warn = partial(console().print, style="yellow", markup=False, soft_wrap=True)
+        return None
     if not any(receiver.heartbeat_s for receiver in file.receivers):
-        warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
-    store = Store(canary_run.run.canaries / FILE, warn)
-    # The name of the first start: receivers route by it, and open episodes have it in their ids.
-    watched = canary_run.watched.plan.extra.get("watched", canary_run.watched.name)
-    notifier = Notifier(file, watched, look_back_s, partial(report, canary_run), store=store)
+        _warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
+    store = Store(canary_run.run.canaries / FILE, _warn)
+    notifier = Notifier(file, canary_run.label, look_back_s, partial(report, canary_run), store=store)
     for event in notifier.resume(canary_run.remembered("fault", "alarm", "notify")):
         canary_run.restore_clearing(event)
     canary_run.firing.update(notifier.firing)
-    canary_run.listener = notifier
+    canary_run.listener, canary_run.receivers = notifier, file
     notifier.start()
+    return notifier
 
 
 def report(canary_run: CanaryRun, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:

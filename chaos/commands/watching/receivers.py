@@ -38,6 +38,8 @@ class Receivers:
         self._watched = f"game day {secrets.token_hex(3)}"
         self._name = secrecy.NAME if prepared.playbook.is_hidden else prepared.name
         self._notifier = Notifier(file, self._watched, 0.0, self._report, game_day=self._name)
+        for text in file.warnings():
+            self._say(f"warning: {text}")
         self._silences: list[Silence] = []
         self._behind: set[str] = set()
         """Receivers that may have missed an alarm's clearing."""

@@ -14,8 +14,10 @@ from canaries.monitor.lineage import continued, take_over_series
 from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader
 from canaries.notify.episodes import Episodes
+from canaries.notify.file import load
 from chaos.commands.watching.canaries import allowed_writers, at_endpoints, fleet_on
-from chaos.commands.watching.edits import Edits
+from chaos.commands.watching.edits import Edits, NotifyEdits
+from chaos.commands.watching.notify import tell_receivers
 from chaos.commands.watching.request import wanted_by
 from chaos.commands.watching.rules import rules_of
 from reports.rundir import Probe
@@ -28,6 +30,8 @@ def url(name, **fields):
 class Monitor:
     def __init__(self, home):
         self.home, self.out, self.file = home, home / "runs", home / "watch.yaml"
+        self.notify_file = home / "notify.yaml"
+        """If it exists at the start, its receivers get the pages."""
         self.now = time.time() // 300 * 300 - 86400
         self.faults = []
         self.notices = []
@@ -55,6 +59,9 @@ class Monitor:
         self.edits = Edits(wanted, watched, written, Reloader(str(self.file)), read, writers_of)
         self.run = CanaryRun(watched, self.out)
         self.run.listener = SimpleNamespace(hear=self._hear, alive=lambda: None, close=lambda: None)
+        self.notify_edits = NotifyEdits(str(self.notify_file))
+        receivers = load(str(self.notify_file))[0] if self.notify_file.exists() else None
+        self.notifier = tell_receivers(receivers, self.run, 0.0)
         self._open.callback(self.run.close, "completed")
         self.records = self.run.run.canaries
         take_over_series(watched, self.run.run)
@@ -80,6 +87,10 @@ class Monitor:
         for _ in range(2):
             self.edits.reloader.look(self.edits.load)
         self.edits.apply(self.watch)
+        if self.notifier:
+            for _ in range(2):
+                self.notify_edits.reloader.look(self.notify_edits.load)
+            self.notify_edits.apply(self.watch, self.notifier)
 
     def play(self, seconds, *failing, ms=1.0, every_s=10):
         """Returns the pages of that time."""

@@ -16,6 +16,7 @@ import pytest
 from canaries.notify import outbox
 from canaries.notify.file import NotifyFile
 from canaries.notify.notifier import WATCHING, Notifier
+from chaos import cli
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.programs import needs
 from tests.helpers.servers.ports import reserved_port
@@ -95,7 +96,8 @@ def test_alertmanager_hears_of_an_alarm_that_fired_before_it_was_there_and_of_it
     wait_until(lambda: "told" in results)
     found = alerts(url)
     assert found["cfa-zone-b"]["labels"] == {
-        "alertname": "cfa-zone-b", "watched": "cluster c", "az": "b", "game_day": "pull the plug"
+        "alertname": "cfa-zone-b", "watched": "cluster c", "az": "b", "game_day": "pull the plug",
+        "severity": "critical",
     }  # fmt: skip
     assert WATCHING in found
     wait_until(lambda: alerts(url)["cfa-zone-b"]["updatedAt"] > found["cfa-zone-b"]["updatedAt"])
@@ -109,6 +111,23 @@ def test_alertmanager_hears_of_an_alarm_that_fired_before_it_was_there_and_of_it
     wait_until(lambda: "resolved" in paged())
     notifier.close()
     assert paged() == ["firing", "resolved"]
+
+
+def test_a_test_alarm_takes_the_route_of_its_severity_at_once_and_is_resolved(
+    alertmanager: Alertmanager, pager: Receiver, tmp_path: Path
+) -> None:
+    config = {
+        "route": {"receiver": "nobody", "routes": [{"receiver": "pager", "match": {"severity": "critical"}}]},
+        "receivers": [{"name": "nobody"}, {"name": "pager", "webhook_configs": [{"url": pager.url}]}],
+    }
+    (tmp_path / "config.yml").write_text(json.dumps(config))
+    alertmanager.start()
+    wait_until(lambda: silences(alertmanager.url) == [])
+    file = tmp_path / "notify.json"
+    file.write_text(json.dumps({"version": 1, "receivers": [{"name": "am", "alertmanager": alertmanager.url}]}))
+    assert cli.run(["canaries", "--test", "--notify", str(file)]) == 0
+    assert alerts(alertmanager.url) == {}
+    assert wait_until(lambda: pager.heard)[0].body["status"] == "firing"
 
 
 GAME_DAY = """

@@ -65,7 +65,8 @@ def route(
     receivers = [receiver for receiver in file.receivers if receiver.grafana is None]
     outages = _outages(rules, by_name, each)
     paged: dict[str, list[str]] = {name: [] for name in by_name}
-    unreached, unmatched = [], []
+    unreached: list[str] = []
+    unmatched: list[Unmatched] = []
     for receiver in receivers:
         match = Match(receiver.match)
         heard: set[str] = set()

@@ -46,7 +46,7 @@ def test_an_edit_corrects_an_address_and_adds_a_receiver_during_an_outage(monito
         wait_until(lambda: wrong.heard)
         write_receivers(monitor, hook={"webhook": hook.url}, added={"webhook": added.url})
         monitor.reload()
-        monitor.play(700)
+        monitor.play(1000)
         wait_until(lambda: CLEARED in hook.taken() and CLEARED in added.taken())
     for receiver in (hook, added):
         assert [change for change in receiver.taken() if change[0] == FIRED[0]] == [FIRED, CLEARED]

@@ -9,10 +9,13 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from blackstart._shared.documents.masking import Masker, is_secret
 from blackstart._shared.documents.problems import DocumentError, Path, dotted, suggest
 from blackstart._shared.documents.schema import Schema
+from blackstart._shared.documents.source import VALUES_MAX
 from blackstart._shared.documents.units import DURATION_PATTERN, SIZE_PATTERN, format_duration, format_size
 
 if TYPE_CHECKING:
@@ -56,7 +59,9 @@ class DocumentKind(Generic[M]):
         """The JSON Schema of this kind of file."""
         return Schema(self._checker.json_schema(by_alias=True, mode="validation"))
 
-    def read(self, text: str, name: str, variables: Variables | None = None) -> tuple[M | None, Document]:
+    def read(
+        self, text: str, name: str, variables: Variables | None = None, *, values_max: int = VALUES_MAX
+    ) -> tuple[M | None, Document]:
         """Parse and check ``text``; what is wrong is in the document's ``problems``.
 
         Raises :class:`DocumentError` for what cannot be read as such a file at all.
@@ -65,7 +70,7 @@ class DocumentKind(Generic[M]):
 
         from blackstart._shared.documents.tree import read_tree
 
-        document = read_tree(text, name, self.schema, variables)
+        document = read_tree(text, name, self.schema, variables, values_max)
         if not isinstance(document.value, dict):
             raise DocumentError(name, [f"line {document.line_of(())}: {self.about}"])
         for key, what in self.others.items():
@@ -74,9 +79,14 @@ class DocumentKind(Generic[M]):
         try:
             return self._checker.validate_python(document.value), document
         except ValidationError as error:
+            secrets = variables.secrets if variables else {}
+            around_lost = {lost[:depth] for lost in document.lost for depth in range(len(lost))}
             for item in error.errors(include_url=False):
-                if not _follows(document, document.known(tuple(item["loc"])), item["type"]):
-                    document.problems.append(self.describe(document, item))
+                place = document.known(tuple(item["loc"]))
+                # It may only follow from an unreadable value: in this field, or in one of those that a rule is about.
+                if place in document.lost or (item["type"] == "value_error" and place in around_lost):
+                    continue
+                document.problems.append(self.describe(document, _masked(item, place, secrets)))
         return None, document
 
     def describe(self, document: Document, error: Any) -> str:
@@ -87,6 +97,8 @@ class DocumentKind(Generic[M]):
         if kind == "missing":
             return f"line {document.line_of(location)}: {dotted((*known, location[-1]))}: is required"
         if kind in ("extra_forbidden", "unexpected_keyword_argument"):
+            if value is None and _is_rest_of_secret(document, known):
+                return f"{document.where(known[:-1])}: a value with a comma in it needs quotation marks"
             near = suggest(str(location[-1]), self.schema.fields(location[:-1]))
             meant = self.elsewhere.get(".".join([part for part in known if isinstance(part, str)][-2:]))
             return f"{document.where(known)}: unknown field{near}" + (f"; {meant}" if meant else "")
@@ -143,12 +155,26 @@ def _broken_rule(document: Document, place: Path, message: str) -> str:
     return f"{document.where(place)}: {message}"
 
 
-def _follows(document: Document, place: Path, kind: str) -> bool:
-    """Whether a validation error may be only the consequence of an unreadable value, in the same field or, for a rule
-    about several fields, in one of them."""
-    return place in document.lost or (
-        kind == "value_error" and any(lost[: len(place)] == place for lost in document.lost)
-    )
+def _masked(error: Any, place: Path, variables: Mapping[str, str]) -> dict[str, Any]:
+    """A validation error without credentials. They must go before a value is shortened, or a part would remain."""
+    masker = Masker(variables)
+    value = masker.value(error["input"], place)
+    context = dict(error.get("ctx", {}))
+    for quoting in context.keys() & {"error", "tag"}:
+        context[quoting] = masker.sentence(str(context[quoting]))
+    return {**error, "input": value, "ctx": context}
+
+
+def _is_rest_of_secret(document: Document, place: Path) -> bool:
+    """Whether a field without a value follows a credential on its line, as ``b`` does in ``{password: a,b}``."""
+    mapping, above = document.value, place[:-1]
+    for part in above:
+        mapping = mapping[part]
+    before = takewhile(lambda name: name != place[-1], mapping)
+    with_values = [(*above, name) for name in before if mapping[name] is not None]
+    if not with_values:
+        return False
+    return is_secret(with_values[-1]) and document.lines[with_values[-1]] == document.lines[place]
 
 
 def _verb(match: re.Match[str]) -> str:

@@ -6,6 +6,8 @@ import difflib
 import re
 from collections.abc import Iterable, Sequence
 
+from blackstart._shared.documents.masking import masked_name
+
 Path = tuple[str | int, ...]
 """Where a value stands in a file: ``("method", 0, "at")``."""
 
@@ -32,8 +34,12 @@ def listing(file: str, problems: Sequence[str], hint: str | None = None) -> str:
 def dotted(path: Path) -> str:
     """Format a document path such as ``('method', 0, 'at')`` as ``method[0].at``."""
     text = ""
-    for part in path:
-        text += f"[{part}]" if isinstance(part, int) else f".{part}" if text else part
+    for depth, part in enumerate(path):
+        if isinstance(part, int):
+            text += f"[{part}]"
+            continue
+        name = masked_name(part, path[:depth])
+        text += f".{name}" if text else name
     return text or "the file"
 
 

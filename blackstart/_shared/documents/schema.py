@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import Any
 
 Shape = dict[str, Any]
@@ -91,6 +92,7 @@ def variant_tag(key: str) -> str:
     return f"<{key}>"
 
 
+@lru_cache(maxsize=1024)  # a long list has the same names in each entry
 def fold(name: str) -> str:
     """Normalise a name so that ``max-duration``, ``Max_Duration`` and ``maxDuration`` compare equal."""
     return (name[:1] + re.sub(r"[-_\s]", "", name[1:])).casefold()
@@ -116,7 +118,7 @@ def is_json(shapes: Sequence[Shape]) -> bool:
 def spelled(text: str, shapes: Iterable[Shape]) -> str:
     """``text`` as the schema spells it, where it is one of the words that the schema lists."""
     known = {fold(word): word for shape in shapes for word in _words(shape) if isinstance(word, str)}
-    return known.get(fold(text), text)
+    return known.get(fold(text), text) if known else text
 
 
 def _words(shape: Shape) -> list[Any]:

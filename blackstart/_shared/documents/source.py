@@ -7,10 +7,13 @@ import os
 import re
 from pathlib import Path, PureWindowsPath
 
+from blackstart._shared.documents.masking import masked_text
 from blackstart._shared.documents.problems import DocumentError, nearest
 
 BYTES_MAX = 1 << 20
 """Above this a file is refused without being read: a game day needs some kilobytes."""
+VALUES_MAX = 50_000
+"""How many values a file may have, with those that aliases repeat."""
 
 STANDARD_INPUT = "/dev/stdin"
 
@@ -71,6 +74,7 @@ def decode(data: bytes, name: str, limit: int = BYTES_MAX) -> str:
         return data.decode(encoding)
     except UnicodeDecodeError as error:
         *above, before = (data[: error.start].decode(encoding, errors="replace") + "|").splitlines()
-        after = f" after '{before[:-1][-30:].strip()}'" if before[:-1].strip() else ""
+        before = masked_text(before[:-1])[-30:].strip()
+        after = f" after '{before}'" if before else ""
         where, byte = f"line {len(above) + 1}", f"the byte 0x{data[error.start]:02X}{after}"
         raise DocumentError(name, [f"{where}: {byte} is not UTF-8: save the file as UTF-8"]) from None

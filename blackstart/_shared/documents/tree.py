@@ -9,20 +9,23 @@ a small file grow without end.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
 
+from blackstart._shared.documents.masking import is_secret, masked_text
 from blackstart._shared.documents.mistakes import diagnose
 from blackstart._shared.documents.problems import DocumentError, Path, dotted
 from blackstart._shared.documents.schema import Schema, Shape, fold, is_json, is_prose, kinds, spelled
-from blackstart._shared.documents.variables import MissingVariable, Variables
+from blackstart._shared.documents.source import VALUES_MAX
+from blackstart._shared.documents.units import DURATION_PATTERN, doubt_about
+from blackstart._shared.documents.variables import MissingVariable, UnclosedVariable, Variables
 
-VALUES_MAX = 50_000
 DEPTH_MAX = 32
-TOO_MANY = f"more than {VALUES_MAX:,} values, the limit (do aliases repeat one another?)"
+CHARACTERS_PER_VALUE = 256
+"""A long text that an alias repeats counts as several values."""
 _TAG = "tag:yaml.org,2002:"
 MERGE, NULL = _TAG + "merge", _TAG + "null"
 _PLAIN = frozenset(_TAG + kind for kind in ("str", "int", "float", "bool", "null", "timestamp", "value", "merge"))
@@ -53,6 +56,10 @@ class Document:
     value: Any = None
     lines: dict[Path, int] = field(default_factory=dict)
     problems: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    """Objections to a file that can be used all the same."""
+    durations: dict[Path, str] = field(default_factory=dict)
+    """Each duration as it is written: YAML makes 90 of ``1:30``."""
     lost: set[Path] = field(default_factory=set)
     """Places whose value could not be read; what else is said of them would only follow from that."""
     aliased: set[Path] = field(default_factory=set)
@@ -77,14 +84,27 @@ class Document:
         """The prefix of an error message about the value at ``path``: its line number and dotted path."""
         return f"line {self.line_of(path)}: {dotted(path)}"
 
+    def warn(self, path: Path, why: str) -> None:
+        """Add a warning about the value at ``path``."""
+        self.warnings.append(f"{self.where(path)}: {why}")
 
-def read_tree(text: str, name: str, schema: Schema, variables: Variables | None = None) -> Document:
+    def warn_of_units(self, meant: Mapping[str, Sequence[str]]) -> None:
+        """Warn of durations that may be misread. ``meant`` has the units that people mean, by the field's name."""
+        for path, text in self.durations.items():
+            units = meant.get(str(path[-1]))
+            if units and (doubt := doubt_about(text, units)):
+                self.warn(path, doubt)
+
+
+def read_tree(
+    text: str, name: str, schema: Schema, variables: Variables | None = None, values_max: int = VALUES_MAX
+) -> Document:
     """Parse YAML or JSON. Errors in single values go to ``problems``; others raise :class:`DocumentError`."""
     if text.lstrip("\ufeff \t\r\n").startswith("{"):
         text = _PAIR.sub(_one_character, text)
     document = Document(name)
     try:
-        _measure(text, name)
+        _measure(text, name, values_max)
         roots = [node for node in yaml.compose_all(text, Loader=LOADER) if not _is_empty(node)]
     except yaml.YAMLError as error:
         raise DocumentError(name, [diagnose(text, error)]) from None
@@ -94,20 +114,43 @@ def read_tree(text: str, name: str, schema: Schema, variables: Variables | None 
     if len(roots) > 1:
         what = f"line {line(roots[1])}: a second document begins here; write each to a file of its own"
         raise DocumentError(name, [what])
-    document.value = _Reader(document, schema, variables).read(roots[0], (), [schema.root])
+    document.value = _Reader(document, schema, variables, values_max).read(roots[0], (), [schema.root])
     return document
 
 
-def _measure(text: str, name: str) -> None:
-    """Reject YAML that is too large or too deeply nested before composing it, which recurses in C without a limit."""
-    depth = values = 0
+def _measure(text: str, name: str, values_max: int) -> None:
+    """Reject YAML that is too large or too deeply nested before composing it, which recurses in C without a limit.
+
+    An alias counts as all that it stands for, so a bomb of them is refused without being expanded.
+    """
+    written = repeated = 0
+    sizes: dict[str | None, int] = {}
+    unclosed: list[tuple[str | None, int]] = []
+    size = 0
     for event in yaml.parse(text, Loader=LOADER):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        values += isinstance(event, yaml.NodeEvent)
-        if depth > DEPTH_MAX:
+        if isinstance(event, yaml.AliasEvent):
+            repeated += sizes.get(event.anchor, 1)
+            size += sizes.get(event.anchor, 1)
+        elif isinstance(event, yaml.ScalarEvent):
+            sizes[event.anchor] = 1 + len(event.value) // CHARACTERS_PER_VALUE
+            size += sizes[event.anchor]
+            written += 1
+        elif isinstance(event, yaml.CollectionStartEvent):
+            unclosed.append((event.anchor, size))
+            size += 1
+            written += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, size_before = unclosed.pop()
+            sizes[anchor] = size - size_before
+        if len(unclosed) > DEPTH_MAX:
             raise DocumentError(name, [_too_deep(line(event))])
-        if values > 2 * VALUES_MAX:  # names of fields are no values
-            raise DocumentError(name, [TOO_MANY])
+        if written + repeated > 2 * values_max:  # names of fields are no values
+            hint = " (do aliases repeat one another?)" if repeated > written else ""
+            raise DocumentError(name, [_too_many(values_max) + hint])
+
+
+def _too_many(values_max: int) -> str:
+    return f"more than {values_max:,} values, the limit"
 
 
 def _too_deep(number: int) -> str:
@@ -115,11 +158,13 @@ def _too_deep(number: int) -> str:
 
 
 class _Reader:
-    def __init__(self, document: Document, schema: Schema, variables: Variables | None) -> None:
+    def __init__(self, document: Document, schema: Schema, variables: Variables | None, values_max: int) -> None:
         self.document = document
         self.schema = schema
         self.variables = variables
+        self.values_max = values_max
         self.seen = 0
+        self.reported: set[str] = set()
         self.places: dict[yaml.Node, Path] = {}
         self.resolver = yaml.SafeLoader("")
 
@@ -141,8 +186,8 @@ class _Reader:
 
     def count(self, node: yaml.Node, depth: int) -> None:
         self.seen += 1
-        if self.seen > VALUES_MAX:
-            raise DocumentError(self.document.name, [TOO_MANY])
+        if self.seen > self.values_max:
+            raise DocumentError(self.document.name, [_too_many(self.values_max)])
         if depth > DEPTH_MAX:
             raise DocumentError(self.document.name, [_too_deep(line(node))])
 
@@ -160,12 +205,12 @@ class _Reader:
             if not path and key not in names.values() and _IGNORED.match(written):
                 continue
             if written.startswith("-"):
-                self.problem(key_node, f"a dash needs a space after it: '- {written[1:]}'")
+                self.problem(key_node, f"a dash needs a space after it: '- {masked_text(written[1:])}'")
                 self.document.lost.add(path)
                 continue
             if key in found:
                 if place < brought:
-                    self.problem(key_node, f"'{written}' is given twice (first on line {first[key]})")
+                    self.problem(key_node, f"'{masked_text(written)}' is given twice (first on line {first[key]})")
                 continue
             first[key] = self.document.lines[(*path, key)] = line(key_node)
             below = shapes if is_json(shapes) else self.schema.below(shapes, key)
@@ -193,13 +238,19 @@ class _Reader:
 
     def scalar(self, node: yaml.Node, path: Path, shapes: Sequence[Shape]) -> Any:
         text, tag = str(node.value), str(node.tag)
+        if tag not in _PLAIN and is_secret(path):
+            return self.lose(path, "a value that begins with ! needs quotation marks")
         if tag not in _PLAIN:
             return self.lose(path, f"the tag {tag.replace(_TAG, '!!')} is not understood: only plain values are")
         if self.variables is not None and "${" in text:
             try:
                 text, tag = self.expanded(self.variables, text, shapes), _TAG + "str"
             except MissingVariable as missing:
+                if isinstance(missing, UnclosedVariable) and is_secret(path):
+                    return self.lose(path, "a '${' has no '}': write ${NAME} for a variable, or $${ for the text")
                 return self.lose(path, str(missing))
+        if any(shape.get("pattern") == DURATION_PATTERN for shape in shapes):
+            self.document.durations[path] = text
         wanted = kinds(shapes)
         if wanted & {"integer", "number"} and re.fullmatch(r"[-+]?0[0-9]+", text):
             return int(text)  # YAML 1.1 takes 010 for 8, and 08 for a word
@@ -233,7 +284,8 @@ class _Reader:
 
     def problem(self, node: yaml.Node, why: str) -> None:
         said = f"line {line(node)}: {why}"
-        if said not in self.document.problems:
+        if said not in self.reported:
+            self.reported.add(said)
             self.document.problems.append(said)
 
 

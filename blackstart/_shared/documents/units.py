@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any
 
-_SECONDS = {"d": 86_400.0, "h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001}
+_SECONDS = {"w": 604_800.0, "d": 86_400.0, "h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001}
 _WORDS = {
     "day": "d", "days": "d", "hr": "h", "hrs": "h", "hour": "h", "hours": "h", "min": "m", "mins": "m", "minute": "m",
     "minutes": "m", "sec": "s", "secs": "s", "second": "s", "seconds": "s", "msec": "ms", "millisecond": "ms",
-    "milliseconds": "ms",
+    "milliseconds": "ms", "week": "w", "weeks": "w",
 }  # fmt: skip
 _PART = re.compile(r"(\d+(?:\.\d+)?)\s*([a-z]+)\s*")
 _CLOCK = re.compile(r"\d+(?::[0-5]?\d){1,2}")
-_ISO = re.compile(r"p(\d+d)?(?:t(.+))?")
+_ISO = re.compile(r"p(\d+w|\d+d)?(?:t(.+))?")
 _SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([kmg]?)i?b?", re.IGNORECASE)
 DURATION_FORM = "500ms, 1.5s, 1m30s, or a number of seconds"
-DURATION_PATTERN = r"^(\d+(\.\d+)?\s*(d|h|m|s|ms))+$|^\d+(\.\d+)?$"
+DURATION_PATTERN = r"^(\d+(\.\d+)?\s*(w|d|h|m|s|ms))+$|^\d+(\.\d+)?$"
 DURATION_TEXT = "500ms, 1.5s, 1m30s, 1h, or a number of seconds"
+SURELY_SECONDS = 600
+"""Nobody counts so many minutes, hours or days."""
 SIZE_PATTERN = r"^\d+(\.\d+)?\s*[kKmMgG]?i?[bB]?$"
 SIZE_TEXT = "512M, 2G, or a number of bytes"
 
@@ -34,7 +37,7 @@ def parse_duration(value: Any) -> float:
     Raises ValueError, which says what to write.
     """
     if isinstance(value, int | float) and not isinstance(value, bool):
-        return float(value)
+        return float(str(value))  # a whole number that is too large becomes infinite, and raises nothing
     seconds = _seconds(value.strip().casefold()) if isinstance(value, str) else None
     if seconds is None:
         raise ValueError(f"'{value}' is not a duration: write {DURATION_FORM}")
@@ -56,6 +59,24 @@ def _seconds(text: str) -> float | None:
     if not parts or _PART.sub("", text) or len(sizes) < len(parts) or any(a <= b for a, b in pairwise(sizes)):
         return None
     return sum(number * size for (number, _), size in zip(parts, sizes, strict=True))
+
+
+def doubt_about(text: str, units: Sequence[str]) -> str | None:
+    """A warning that says how a duration is read, if people who think in ``units`` may have meant something else."""
+    text = text.strip()
+    # Not 60.0: only programs write that, as in the playbook that a run stores.
+    if re.fullmatch(r"\d+|\d*\.\d*[1-9]", text) and 0 < float(text) < SURELY_SECONDS:
+        spellings = [f"{float(text):g}{unit}" for unit in ("s", *units)]
+    elif clock := re.fullmatch(r"(\d{1,3}):([0-5]?\d)", text):
+        large, small = int(clock[1]), int(clock[2])
+        spellings = [f"{large}m{small}s", f"{large}h{small}m"]
+    elif months := re.fullmatch(r"(\d{1,2}) ?M", text):  # as an objective's period is written
+        return f"{text} is read as minutes, not months: write {months[1]}m or {int(months[1]) * 30}d"
+    else:
+        return None
+    seconds = parse_duration(spellings[0])
+    read = "1 second" if seconds == 1 else f"{seconds:g} seconds"
+    return f"{text} is read as {read}: write {', '.join(spellings[:-1])} or {spellings[-1]}"
 
 
 def format_duration(seconds: float) -> str:

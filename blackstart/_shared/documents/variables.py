@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from blackstart._shared import credentials
 from blackstart._shared.documents.problems import DocumentError, suggest
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_]*"
@@ -19,6 +20,10 @@ _USE = re.compile(rf"\$\$\{{|\$\{{({_NAME})(?:(:-)([^}}]*))?(\}})?")
 
 class MissingVariable(Exception):
     """A variable that has no value; the text says what to do."""
+
+
+class UnclosedVariable(MissingVariable):
+    """A ``${`` without its end, which may be part of a password; the text quotes it."""
 
 
 @dataclass(slots=True)
@@ -33,6 +38,13 @@ class Variables:
     """The command has an option ``--set``."""
     deferred: bool = False
     """Whether all but numbers and durations keep their variables for later, so that the document holds no secret."""
+
+    @property
+    def secrets(self) -> dict[str, str]:
+        """Those in use that no refusal may quote. Where there is ``--set``, most are mere parameters."""
+        if not self.settable:
+            return self.used
+        return {name: value for name, value in self.used.items() if credentials.NAME.search(name)}
 
     def expand(self, text: str, *, prose: bool = False) -> str:
         """Substitute the variables in ``text``. Raises :class:`MissingVariable`, unless ``prose`` is set."""
@@ -49,7 +61,7 @@ class Variables:
         if name is None:
             return "${"
         if closed is None:
-            raise MissingVariable(f"'{use[0]}' is not understood: write ${{{name}}} or ${{{name}:-default}}")
+            raise UnclosedVariable(f"'{use[0]}' is not understood: write ${{{name}}} or ${{{name}:-default}}")
         value = self.given.get(name, self.environment.get(name))
         if value is None or (value == "" and has_default):
             value = default if has_default else None

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from blackstart._shared.documents.source import BYTES_MAX
-from blackstart._shared.documents.tree import DEPTH_MAX, VALUES_MAX
+from blackstart._shared.documents.source import BYTES_MAX, VALUES_MAX
+from blackstart._shared.documents.tree import DEPTH_MAX
 from blackstart.errors import ExitCode
 from cluster import topology
 from cluster.gameday.planning.prepare import prepare

@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field
 from blackstart._shared.documents import tree
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError
-from blackstart._shared.documents.source import BYTES_MAX, decode, find, read_text
+from blackstart._shared.documents.source import BYTES_MAX, VALUES_MAX, decode, find, read_text
 from blackstart._shared.documents.tree import PythonLoader
 from blackstart._shared.documents.units import format_duration, parse_duration, parse_size
 from blackstart._shared.documents.variables import Variables, escape, settings
@@ -200,13 +200,13 @@ def test_one_sentence_names_the_cause(text: str, why: str) -> None:
 
 
 def test_a_file_with_very_many_values_is_refused_while_it_is_parsed() -> None:
-    assert tree.TOO_MANY in refused("names: [" + "a, " * (2 * tree.VALUES_MAX) + "]")
+    assert refused("names: [" + "a, " * (2 * VALUES_MAX) + "]") == "x.yaml: more than 50,000 values, the limit"
 
 
 def test_aliases_cannot_make_a_small_file_large() -> None:
     for begin, end in (("[", "]"), ("{<<: [", "]}")):
         rows = ["x0: &a0 {a: b}"] + [f"x{i}: &a{i} {begin}{', '.join([f'*a{i - 1}'] * 10)}{end}" for i in range(1, 9)]
-        assert tree.TOO_MANY in refused("\n".join(["title: x", *rows]))
+        assert "do aliases repeat one another?" in refused("\n".join(["title: x", *rows]))
 
 
 def test_variables_come_from_the_command_line_then_the_environment_then_the_file() -> None:
@@ -287,6 +287,7 @@ def test_finding_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
 DURATIONS: dict[Any, float] = {
     "500ms": 0.5, "1.5s": 1.5, "10m": 600, "1h": 3600, 3: 3, "90": 90, " 2 ": 2, "1m30s": 90, "1h5m": 3900, "5 s": 5,
     "2 min": 120, "30 Seconds": 30, "PT1M30S": 90, "P1DT2H": 93_600, "1:30": 90, "0:05": 5, "1d": 86_400,
+    "1w": 604_800, "2 weeks": 1_209_600, "1w1d": 691_200, "P1W": 604_800,
 }  # fmt: skip
 
 

@@ -122,7 +122,7 @@ def planned(
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
     _check_undrawn(playbook, nodes, chosen)
-    limits_s = _limits_of(playbook)
+    limits_s, of_file = _limits_of(playbook), playbook.warnings
     if isinstance(subject, ExternalTarget):
         playbook = unroll(playbook, nodes, chosen, subject.fault_space)
     elif any(map(moment_of, playbook.possible_actions)):
@@ -133,7 +133,7 @@ def planned(
     else:
         playbook = unroll(playbook, nodes, chosen)
     plan = make_plan(playbook, nodes, chosen)
-    warnings = tuple(static_warnings(plan, playbook, nodes))
+    warnings = (*of_file, *static_warnings(plan, playbook, nodes))
     has_history = subject.client is not None if isinstance(subject, ExternalTarget) else not subject.regions
     has_history = has_history and playbook.load.rate > 0
     checks_durability = has_history and playbook.verify.logical == "all"

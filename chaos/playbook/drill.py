@@ -7,6 +7,9 @@ from pydantic import Field
 from blackstart.options import Strict
 from chaos.faults.fields import Duration
 
+UNITS_MEANT = dict.fromkeys(("alert", "acknowledged", "cause", "mitigated", "for", "max-duration"), ("m",))
+"""The fields of a drill in which a number without a unit is seldom meant as seconds: people take minutes."""
+
 
 class DrillSpec(Strict):
     """Settings of a drill, which is a playbook whose fault has ``until: mitigated``."""

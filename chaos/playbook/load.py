@@ -17,6 +17,7 @@ from blackstart.errors import InputError
 from chaos.actions import system_actions
 from chaos.errors import FileProblems
 from chaos.playbook.actions import ACTIONS, HumanAction, LastingAction, held_until, lasts_until_mitigated
+from chaos.playbook.drill import UNITS_MEANT
 from chaos.playbook.model import Playbook, parse_mode
 from reports.alerts.selector import is_of_canaries
 
@@ -92,6 +93,9 @@ def parse(
     if playbook is None or problems:
         hint = "For a system of your own, add --targets FILE." if nobody and "topology" not in document.value else None
         raise FileProblems(name, in_order(problems), hint=HINT if len(problems) > 1 else hint)
+    if playbook.is_drill:
+        document.warn_of_units(UNITS_MEANT)
+    playbook.warnings.extend(in_order(document.warnings))
     return playbook
 
 

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Literal
 from pydantic import (
     BeforeValidator,
     Field,
+    PrivateAttr,
     field_validator,
     model_validator,
 )
@@ -296,6 +297,12 @@ class Playbook(Strict):
     rollbacks: Rollbacks = Rollbacks()
     verify: Verify = Verify()
     report: ReportSpec = ReportSpec()
+    _warnings: list[str] = PrivateAttr(default_factory=list)
+
+    @property
+    def warnings(self) -> list[str]:
+        """What may have been misread in its file, each with its line."""
+        return self._warnings
 
     @property
     def possible_actions(self) -> list[Action]:

@@ -36,6 +36,13 @@ def test_the_stored_playbook_plays_the_same_drill(tmp_path):
     assert again.playbook.expect.response.cause == 60
 
 
+def test_a_time_without_a_unit_is_seconds_and_gets_a_warning(tmp_path):
+    drill = prepared(tmp_path, HEAD + ONE_OF + "expect: {response: {acknowledged: 3, cause: 8m}}")
+    assert drill.playbook.expect.response.acknowledged == 3
+    assert drill.warnings == ("line 4: expect.response.acknowledged: 3 is read as 3 seconds: write 3s or 3m",)
+    assert prepared(tmp_path, resolved_playbook(drill)).warnings == ()
+
+
 @pytest.mark.parametrize("seed", range(4))
 def test_a_mistake_shows_whatever_the_seed_draws(tmp_path, seed):
     with pytest.raises(InputError, match="zones"):

@@ -15,7 +15,7 @@ from canaries.alarms.availability import Window
 from canaries.alarms.evaluation import Rule
 from canaries.history.catalog import Entry, QuietPeriod
 from canaries.monitor.watchlist import Watchlist
-from canaries.watch.maintenance import PlannedPeriod, is_chosen
+from canaries.watch.maintenance import LATEST, PlannedPeriod, is_chosen
 
 
 def planned_periods(watchlist: Watchlist, now: float) -> list[QuietPeriod]:
@@ -23,10 +23,10 @@ def planned_periods(watchlist: Watchlist, now: float) -> list[QuietPeriod]:
     kinds: dict[Literal["maintenance", "silence"], Sequence[PlannedPeriod]]
     kinds = {"maintenance": watchlist.maintenance, "silence": watchlist.silences}
     return [
-        QuietPeriod(kind=kind, begin=begin, end=begin + one.duration, endpoints=tuple(one.endpoints), reason=one.reason)
+        QuietPeriod(kind=kind, begin=span.begin, end=span.end, endpoints=tuple(one.endpoints), reason=one.reason)
         for kind, planned in kinds.items()
         for one in planned
-        if (begin := one.next_begin(now)) is not None
+        if (span := one.next_span(now)) is not None
     ]
 
 
@@ -50,6 +50,8 @@ class Excuses:
         """Those that have not ended, with the names of their endpoints."""
         self.quiet: set[str] = set()
         self._wanted: list[QuietPeriod] | None = None
+        self._names: dict[tuple[str, ...], tuple[str, ...]] = {}
+        """The endpoints that each list of patterns stands for. Matching thousands again would hold up the alarms."""
         self._maintenance: dict[str, tuple[float, float]] = {}
         self._quiet_at: dict[str, float] = {}
         """When each endpoint was last quiet, unless it has failed since."""
@@ -57,11 +59,12 @@ class Excuses:
         """By target file, when faults were last active, and their names."""
 
     def watch(self, entries: Mapping[str, Entry]) -> None:
-        self.entries, self._wanted = entries, None
+        self.entries, self._wanted, self._names = entries, None, {}
         self._maintenance = {name: span for name, span in self._maintenance.items() if name in entries}
         self._quiet_at = {name: at for name, at in self._quiet_at.items() if name in entries}
 
     def update(self, periods: Iterable[QuietPeriod], now: float) -> None:
+        periods = map(_within_calendar, periods)
         wanted = sorted((period for period in periods if now < period.end), key=lambda period: period.begin)
         if wanted != self._wanted:
             self._wanted = wanted
@@ -98,5 +101,14 @@ class Excuses:
         return {name: recent[targets] for name in endpoints if (targets := self.entries[name].targets) in recent}
 
     def _with_names(self, period: QuietPeriod) -> QuietPeriod:
-        names = [name for name, entry in self.entries.items() if is_chosen(period.endpoints, name, entry.group)]
-        return msgspec.structs.replace(period, endpoints=tuple(names))
+        patterns = period.endpoints
+        if patterns not in self._names:
+            chosen = (name for name, entry in self.entries.items() if is_chosen(patterns, name, entry.group))
+            self._names[patterns] = tuple(chosen)
+        return msgspec.structs.replace(period, endpoints=self._names[patterns])
+
+
+def _within_calendar(period: QuietPeriod) -> QuietPeriod:
+    """The period cut to the times that logs and pages can write as dates."""
+    begin, end = (min(max(at, 0.0), LATEST) for at in (period.begin, period.end))
+    return msgspec.structs.replace(period, begin=begin, end=end)

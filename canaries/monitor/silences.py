@@ -33,8 +33,10 @@ def read_silences(out: Path) -> list[QuietPeriod]:
     found = []
     with suppress(OSError):
         for path in sorted((out / DIRECTORY).glob("*.json")):
-            with suppress(OSError, msgspec.DecodeError):
-                found.append(msgspec.json.decode(path.read_bytes(), type=QuietPeriod))
+            with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+                silence = msgspec.json.decode(path.read_bytes(), type=QuietPeriod)
+                if silence.endpoints:
+                    found.append(silence)
     return found
 
 

@@ -106,6 +106,12 @@ class WatchFile(Strict):
     silences: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these do")
     status_page: StatusSettings | None = None
     _variables: dict[str, str] = PrivateAttr(default_factory=dict)
+    _warnings: list[str] = PrivateAttr(default_factory=list)
+
+    @property
+    def warnings(self) -> list[str]:
+        """What may have been misread, each with its line."""
+        return self._warnings
 
     @property
     def variables(self) -> dict[str, str]:
@@ -159,14 +165,28 @@ KIND: Final = DocumentKind(
 )
 
 
+_BYTES_MAX: Final = 8 << 20
+_VALUES_MAX: Final = 100 * PAGES_MAX
+_UNITS_MEANT: Final = {"duration": ("m", "h"), "certificate": ("d",), "expires": ("m", "h", "d")}
+"""The fields in which a number without a unit is seldom meant as seconds."""
+
+
 def load(name: str, environment: Mapping[str, str] = os.environ) -> WatchFile:
     """Read and check a watch file; ``-`` is standard input. Raises :class:`DocumentError` with every mistake."""
     path = Path(source.STANDARD_INPUT if name == "-" else name)
     variables = Variables(environment, settable=False)
-    file, document = KIND.read(source.read_text(path), source.name_of(path), variables)
+    text = source.read_text(path, _BYTES_MAX)
+    file, document = KIND.read(text, source.name_of(path), variables, values_max=_VALUES_MAX)
     if file is None or document.problems:
         # After a reload they are logged, and shown on the dashboard.
         problems = [without_secrets(problem, variables.used) for problem in in_order(document.problems)]
         raise DocumentError(source.name_of(path), problems)
     file.variables.update(variables.used)
+    document.warn_of_units(_UNITS_MEANT)
+    for field, periods in (("maintenance", file.maintenance), ("silences", file.silences)):
+        for index, period in enumerate(periods):
+            for key, doubt in period.doubts():
+                document.warn((field, index, key), doubt)
+    for warning in in_order(document.warnings):
+        file.warnings.append(f"in {document.name}, {without_secrets(warning, variables.used)}")
     return file

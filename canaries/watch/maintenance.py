@@ -1,44 +1,73 @@
-"""Defines a watch file's maintenance periods, in which alarms page nobody: once, or weekly in a time zone."""
+"""Defines a watch file's maintenance periods, in which alarms page nobody: once, or recurring in a time zone."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from datetime import datetime, time, timedelta
+from datetime import UTC, datetime, time, timedelta, tzinfo
 from fnmatch import fnmatchcase
-from typing import Annotated, Final
+from functools import cache
+from itertools import islice, pairwise
+from typing import Annotated, Final, NamedTuple
+from zoneinfo import available_timezones
 
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from blackstart.options import Strict
 from canaries.notify.file import Seconds
 from canaries.rules.objective import TimeZone, zone_named
+from canaries.watch.times import Recurrence, moment_in, recurrence_in
 
-DAYS: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
-WEEK_S: Final = 7 * 86400
 DURATION_MAX_S: Final = 366 * 86400
+LATEST: Final = datetime(9999, 12, 30, tzinfo=UTC).timestamp()
+"""No period lasts beyond this, which is still a date in every time zone."""
+EVERY_FORMS: Final = "Sunday 02:00, daily 2am, Mon-Fri 22:00, 'Sat,Sun 02:00' or monthly on the 15th 02:00"
 
 
-def _moment(value: object) -> str:
-    text = re.sub(r" (\d:)", r" 0\1", str(value)).replace(" UTC", "Z")
+class Span(NamedTuple):
+    """One occurrence of a period, in Unix seconds."""
+
+    begin: float
+    end: float
+
+
+def _start_in(text: str) -> datetime | None:
+    """The moment of a ``start``. What Python takes for ISO 8601 is one too, since files in use rely on that."""
     try:
-        datetime.fromisoformat(text)
+        return moment_in(text) or datetime.fromisoformat(re.sub(r" (\d:)", r" 0\1", text).replace(" UTC", "Z"))
     except ValueError:
-        raise ValueError(f"'{value}' is not understood: write 2027-03-14 02:00") from None
+        return None
+
+
+def _start(value: object) -> str:
+    text = str(value)
+    if not (_start_in(text) or recurrence_in(text)):
+        raise ValueError(f"'{value}' is not understood: write 2027-03-14 02:00")
     return text
 
 
-def _day_and_time(text: str) -> tuple[int, time]:
-    if match := re.fullmatch(r"([a-z]{3,}),? +([01]?\d|2[0-3]):([0-5]\d)", text.lower()):
-        for number, day in enumerate(DAYS):
-            if f"{day}s".startswith(match[1]):
-                return number, time(int(match[2]), int(match[3]))
-    raise ValueError(f"'{text}' is not understood: write Sunday 02:00")
-
-
-def _weekly(text: str) -> str:
-    _day_and_time(text)
+def _end(value: object) -> str:
+    text = str(value)
+    if re.fullmatch(r"[\d-]{10}", text):
+        raise ValueError(f"'{value}' may mean the beginning or the end of that day: add a time, such as 23:59")
+    if not (moment_in(text) or recurrence_in(text)):
+        raise ValueError(f"'{value}' is not understood: write 04:00, Monday 06:00 or 2027-03-14 04:00")
     return text
+
+
+def _every(text: str) -> str:
+    if not (recurrence_in(text) or recurrence_in(f"{text} 00:00")):  # the time of day may be in 'start'
+        raise ValueError(f"'{text}' is not understood: write {EVERY_FORMS}")
+    return text
+
+
+@cache
+def _zones() -> dict[str, str]:
+    return {name.casefold(): name for name in (*available_timezones(), "UTC")}
+
+
+def _in_proper_case(zone: object) -> object:
+    return _zones().get(zone.strip().casefold(), zone) if isinstance(zone, str) else zone
 
 
 def is_chosen(patterns: Iterable[str], name: str, group: str) -> bool:
@@ -50,31 +79,115 @@ class PlannedPeriod(Strict):
     """A time in which nobody is paged for some endpoints."""
 
     endpoints: list[str] = Field(default=["*"], min_length=1, description="names, groups, or patterns such as shop-*")
-    start: Annotated[str, BeforeValidator(_moment)] | None = Field(default=None, description="once: 2027-03-14 02:00")
-    every: Annotated[str, AfterValidator(_weekly)] | None = Field(default=None, description="or weekly: Sunday 02:00")
-    duration: Seconds = Field(gt=0, le=DURATION_MAX_S, description="how long it lasts")
-    time_zone: TimeZone = Field(default="UTC", description="such as Europe/Berlin")
+    start: Annotated[str, BeforeValidator(_start)] | None = Field(default=None, description="once: 2027-03-14 02:00")
+    every: Annotated[str, AfterValidator(_every)] | None = Field(
+        default=None, description=f"or recurring: {EVERY_FORMS}"
+    )
+    duration: Annotated[Seconds, Field(gt=0, le=DURATION_MAX_S)] | None = Field(
+        default=None, description="how long it lasts"
+    )
+    end: Annotated[str, BeforeValidator(_end)] | None = Field(
+        default=None, description="or when it ends: 04:00, Monday 06:00, or 2027-03-14 04:00"
+    )
+    time_zone: Annotated[TimeZone, BeforeValidator(_in_proper_case)] = Field(
+        default="UTC", description="such as Europe/Berlin"
+    )
     reason: str = Field(default="", max_length=200, description="for the dashboard; not on the status page")
 
     @model_validator(mode="after")
-    def has_a_beginning_and_an_end(self) -> PlannedPeriod:
-        if (self.start is None) == (self.every is None):
+    def has_a_beginning(self) -> PlannedPeriod:
+        is_dated = self._once is not None
+        if (self.start is None and self.every is None) or (is_dated and self.every is not None):
             raise ValueError("give either 'start' or 'every'")
-        if self.every is not None and self.duration >= WEEK_S:
-            raise ValueError("a weekly period of a week or more would never end")
+        if is_dated or self._recurrence is not None:
+            return self
+        if self.every is None:
+            raise ValueError("'start' needs a date, as in 2027-03-14 02:00, or else days in 'every'")
+        raise ValueError(f"'every' needs one time of day: write {EVERY_FORMS}")
+
+    @model_validator(mode="after")
+    def has_an_end(self) -> PlannedPeriod:
+        if (self.duration is None) == (self.end is None):
+            raise ValueError("give either 'duration' or 'end'")
+        if self.every is None:
+            span = next(self._spans(0.0))
+            if not 0 < span.end - span.begin <= DURATION_MAX_S and self.end is not None:
+                raise ValueError("'end' must be after 'start', by a year at most")
+            return self
+        if self.end is not None and recurrence_in(self.end) is None:
+            raise ValueError("with 'every', 'end' has no date: write 04:00, or Monday 06:00")
+        # Eight occurrences cover a whole week, or months of each length.
+        if all(one.end >= following.begin for one, following in pairwise(islice(self._spans(0.0), 8))):
+            raise ValueError("a period that lasts until it begins again would never end")
         return self
 
-    def next_begin(self, now: float) -> float | None:
-        """That of its first occurrence that has not ended. Times are Unix seconds."""
-        return next((begin for begin in self._begins_around(now) if now < begin + self.duration), None)
+    def next_span(self, now: float) -> Span | None:
+        """Its first occurrence that has not ended."""
+        longest_s = self.duration or 0.0
+        if self.end is not None and (ends := recurrence_in(self.end)):
+            longest_s = ends.gap_max_s
+        return next((span for span in self._spans(now - longest_s) if now < span.end), None)
 
-    def _begins_around(self, now: float) -> Iterator[float]:
-        zone = zone_named(self.time_zone)
-        if self.every is None:
-            start = datetime.fromisoformat(str(self.start))
-            yield start.replace(tzinfo=start.tzinfo or zone).timestamp()
+    def doubts(self) -> Iterator[tuple[str, str]]:
+        """Warnings of what may be misread, each with the name of its field."""
+        start = self._once
+        if start is None:
             return
-        day, at = _day_and_time(self.every)
-        today = datetime.fromtimestamp(now, zone).date()
-        for weeks in (-1, 0, 1):
-            yield datetime.combine(today + timedelta(day - today.weekday(), weeks=weeks), at, zone).timestamp()
+        text = str(self.start)
+        read = f"'{text}' is read as {start.isoformat(' ', 'minutes')}"
+        if moment_in(text) is None:
+            yield "start", f"{read}, which may leave out a part of it: write it like 2027-03-14 20:30"
+        elif re.search(r" [\d:.]{1,5} ?-[\d:]+$", text) and start.utcoffset() is not None:
+            yield "start", f"{read}, whose last part is an offset from UTC: write 'end' for an end, or 'time-zone'"
+        if next(self._spans(0.0)).end > LATEST:
+            yield "start", "the period is cut short at the end of the year 9999"
+
+    @property
+    def _once(self) -> datetime | None:
+        """The beginning of a period that does not recur, with its zone."""
+        start = _start_in(self.start or "")
+        return start and self._in_zone(start)
+
+    @property
+    def _recurrence(self) -> Recurrence | None:
+        if self.every is None:
+            return None
+        return recurrence_in(f"{self.every} {self.start or ''}")
+
+    def _in_zone(self, moment: datetime, zone: tzinfo | None = None) -> datetime:
+        return moment.replace(tzinfo=moment.tzinfo or zone or zone_named(self.time_zone))
+
+    def _spans(self, since: float) -> Iterator[Span]:
+        """Its only occurrence, or all from a little before ``since``."""
+        if (start := self._once) is not None:
+            yield self._span_from(start)
+            return
+        recurrence = self._recurrence
+        assert recurrence is not None
+        # Two days make up for any time zone.
+        begin = datetime.combine(datetime.fromtimestamp(since, UTC) - timedelta(days=2), time())
+        while True:
+            begin = recurrence.after(begin)
+            yield self._span_from(self._in_zone(begin, recurrence.zone))
+
+    def _span_from(self, begin: datetime) -> Span:
+        begin_s = begin.timestamp()
+        if self.duration is not None:
+            return Span(begin_s, begin_s + self.duration)
+        end = self._end_after(begin)
+        if end.timestamp() <= begin_s and end.tzinfo == begin.tzinfo:
+            # The clock has skipped the beginning, which has moved past the end.
+            return Span(begin_s, begin_s + (end - begin).total_seconds())
+        return Span(begin_s, end.timestamp())
+
+    def _end_after(self, begin: datetime) -> datetime:
+        """``end`` as a moment: in the zone of the beginning, unless it names another."""
+        if (end := moment_in(str(self.end))) is not None:
+            return self._in_zone(end, begin.tzinfo)
+        recurrence = recurrence_in(str(self.end))
+        assert recurrence is not None
+        try:
+            local = begin.astimezone(recurrence.zone or begin.tzinfo)
+            return recurrence.after(local.replace(tzinfo=None)).replace(tzinfo=local.tzinfo)
+        except OverflowError:
+            raise ValueError("'end' is after the year 9999") from None

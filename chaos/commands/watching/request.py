@@ -107,7 +107,8 @@ def _timed(endpoint: Endpoint, entry: WatchedEndpoint, spec: CanarySpec) -> Endp
 
 
 def _idle_parts(file: WatchFile) -> Iterator[str]:
-    """Warnings of what has no effect. They are no errors, or removing an endpoint could stop a restart."""
+    """Warnings of what may be misread or has no effect. As errors, they could stop a restart."""
+    yield from file.warnings
     names = [(entry.called, entry.group) for entry in file.endpoints]
     for pattern in {pattern: None for period in (*file.maintenance, *file.silences) for pattern in period.endpoints}:
         if names and not any(is_chosen([pattern], *endpoint) for endpoint in names):

@@ -9,11 +9,12 @@ from typing import Annotated
 import typer
 
 from blackstart._shared.documents.problems import suggest
-from blackstart._shared.documents.units import parse_duration
+from blackstart._shared.documents.units import doubt_about, parse_duration
 from blackstart.errors import InputError
 from canaries.history.catalog import read_catalog
 from canaries.monitor.silences import read_silences, set_silence
 from canaries.watch.maintenance import DURATION_MAX_S, is_chosen
+from chaos.commands.terminal import console
 from reports.phrases import moment, shortened
 
 SilenceOption = Annotated[
@@ -54,6 +55,8 @@ def _seconds_of(duration: str) -> float:
         raise InputError(f"--for: {error}") from None
     if seconds > DURATION_MAX_S:
         raise InputError("--for: a silence lasts a year at most")
+    if doubt := doubt_about(duration, ("m", "h")):
+        console().print(f"warning: --for: {doubt}", markup=False, soft_wrap=True)
     return seconds
 
 

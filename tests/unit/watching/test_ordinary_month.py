@@ -216,13 +216,13 @@ def test_a_silence_by_hand_holds_back_all_but_lost_data(monitor):
 def test_weekly_maintenance_follows_its_time_zone_across_midnight_and_into_summer(now, begin):
     period = PlannedPeriod.model_validate({"every": "sun 23:30", "duration": "2h", "time-zone": "Europe/Berlin"})
     now, begin = (datetime.fromisoformat(f"2027-{text}Z").timestamp() for text in (now, begin))
-    assert period.next_begin(now) == begin
+    assert period.next_span(now).begin == begin
 
 
 @pytest.mark.parametrize("start", ["2027-03-14 2:00", "2027-03-14 01:00:00 UTC", "2027-03-14T03:00+02:00"])
 def test_a_start_may_have_a_time_zone_of_its_own(start):
     period = PlannedPeriod.model_validate({"start": start, "duration": 60, "time-zone": "Europe/Berlin"})
-    assert period.next_begin(0) == datetime(2027, 3, 14, 1, tzinfo=UTC).timestamp()
+    assert period.next_span(0).begin == datetime(2027, 3, 14, 1, tzinfo=UTC).timestamp()
 
 
 def test_only_what_a_game_day_explains_is_labelled_as_practice(monitor):

@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
+from blackstart._shared.web.proxies import proxy_url_for
+
 PORTS: Final = {"http": 80, "https": 443}
 _DYNAMODB = re.compile(
     r"(?:^|\.)(?:dynamodb|ddb)(?:-fips)?\.([a-z]{2,4}(?:-[a-z]+)+-\d+)(?:\.vpce)?"
@@ -105,14 +107,12 @@ def proxy_for(address: Address) -> Proxy | None:
     """
     if not address.tls and address.host in (*address.ips, "localhost"):
         return None
-    import urllib.request
-
     scheme = "https" if address.tls else "http"
-    url = urllib.request.getproxies().get(scheme)
-    if not url or urllib.request.proxy_bypass(address.host_header):
+    url = proxy_url_for(f"{scheme}://{address.host_header}")
+    if not url:
         return None
     try:
-        parts = urlsplit(url if "://" in url else f"http://{url}")
+        parts = urlsplit(url)
         login, _, place = parts.netloc.rpartition("@")
         header = f"proxy-authorization: Basic {b64encode(unquote(login).encode()).decode()}\r\n"
         return Proxy(Address.parse(f"{parts.scheme}://{place}"), header if login else "")

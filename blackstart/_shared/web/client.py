@@ -13,9 +13,7 @@ POST into a GET.
 
 from __future__ import annotations
 
-import re
 import ssl
-import urllib.request
 import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -25,8 +23,11 @@ from urllib.parse import quote, unquote, urlsplit
 import httpcore
 
 from blackstart._shared.web.authorities import trusting
+from blackstart._shared.web.charsets import text_of
 from blackstart._shared.web.compression import ENCODINGS, decompressed
+from blackstart._shared.web.heads import MendingWire
 from blackstart._shared.web.network import Connect, Deadline, Wire, connect_tcp
+from blackstart._shared.web.proxies import proxy_url_for
 from blackstart._shared.web.timing import Lap, untimed
 
 BODY_BYTES_MAX = 256 << 20
@@ -34,8 +35,6 @@ BEGINNING_BYTES = 8192
 _DEFAULT_HEADERS = {"Accept": "*/*", "Accept-Encoding": "identity", "User-Agent": "blackstart"}
 _UNQUOTED = "%/?&=:;,+@!$'()*[]"
 _WITH_BODY = ("POST", "PUT", "PATCH")
-_LATIN_1 = {0xDC00 + byte: byte for byte in range(0x80, 0x100)}
-"""Turns what ``surrogateescape`` makes of a byte into the character of Latin-1."""
 
 
 class ExchangeFailed(OSError):
@@ -96,14 +95,8 @@ class Response:
         return bytes(body)
 
     def decode(self, body: bytes | bytearray) -> str:
-        """A body as text. UTF-8 goes first, since servers often name another charset by default; Latin-1 goes last."""
-        named = re.findall(r'charset="?([\w-]+)', self.headers.get("Content-Type", "").lower())
-        for charset in ("utf-8", *named):
-            try:
-                return body.decode(charset)
-            except (LookupError, ValueError):
-                continue
-        return body.decode(errors="surrogateescape").translate(_LATIN_1)
+        """A body, or its beginning, as text."""
+        return text_of(body, self.headers.get("Content-Type", ""))
 
 
 @contextmanager
@@ -135,7 +128,7 @@ def exchange(
     if body is None and method in _WITH_BODY:
         body = b""  # some servers insist on a Content-Length
     proxy = _proxy_for(url) if use_proxy else None
-    wire = Wire(connect, Deadline(timeout_s), lap, server_name)
+    wire = MendingWire(connect, Deadline(timeout_s), lap, server_name)
     with (
         _plain_errors(wire),
         httpcore.ConnectionPool(ssl_context=tls, proxy=proxy, network_backend=wire) as pool,
@@ -167,11 +160,9 @@ def _fields(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
 def _proxy_for(url: str) -> httpcore.Proxy | None:
     """The proxy that the environment names for a URL, if any."""
     wanted = urlsplit(url)
-    setting = urllib.request.getproxies().get(wanted.scheme)
-    if not setting or urllib.request.proxy_bypass(wanted.netloc):
+    setting = proxy_url_for(url)
+    if not setting:
         return None
-    if "://" not in setting:
-        setting = f"http://{setting}"
     try:
         parts = urlsplit(setting)
         place = _target(setting)

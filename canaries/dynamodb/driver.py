@@ -20,6 +20,7 @@ import signal
 import sys
 import time
 from collections import Counter, defaultdict
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
@@ -43,11 +44,14 @@ from canaries.config import (
     load,
     read_credentials,
 )
+from canaries.dynamodb.identification import ABOUT, QUESTION, is_from_dynamodb, is_known_by_name
 from canaries.dynamodb.plan import Round, Rounds
 from canaries.dynamodb.probing import ProbeRecorder
 from canaries.owner import OwnerWatch
 from loadgen.address import Address, Timeouts
-from loadgen.dynamodb.client import LoadClient, MaybeSent, perform
+from loadgen.dynamodb.aws_credentials import THROW_AWAY
+from loadgen.dynamodb.client import Connection, LoadClient, MaybeSent, NotSent, perform
+from loadgen.dynamodb.table import NOT_DYNAMODB
 from loadgen.fleet import Credentials
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import ProbeLog
@@ -84,7 +88,13 @@ class Canary(ProbeRecorder):
         self.farewell = ""
         """Why the canary stopped without being asked."""
         self._addresses = tuple(Address.parse(endpoint.url) for endpoint in config.endpoints)
-        self._signers = self._signers_with(config.credentials())
+        credentials = config.credentials()
+        self._signers = self._signers_with(credentials)
+        self._strangers = self._signers_with(Credentials(THROW_AWAY, THROW_AWAY, credentials.region))
+        self._unidentified: set[int] = set()
+        """The endpoints that have yet to show that they are DynamoDB. A cluster's own routers need not."""
+        if config.apart:
+            self._unidentified = {at for at, address in enumerate(self._addresses) if not is_known_by_name(address)}
         self._idle: dict[Rounds, list[LoadClient]] = defaultdict(list)
         """Apart for each series, or every client would end up with a connection to every endpoint."""
         self._visits: Counter[int] = Counter()
@@ -173,12 +183,27 @@ class Canary(ProbeRecorder):
     def _call(self, client: LoadClient, lap: Lap, endpoint: int, api: str, body: bytes) -> Response:
         """One request, which is given up when its window is about to be judged."""
         with gevent.Timeout(self.config.endpoints[endpoint].limit_s or self.config.overdue_s, MaybeSent(OVERDUE)):
+            if endpoint in self._unidentified:
+                self._identify(endpoint)
             response = client.call(endpoint, api, body, lap)
             # A wrong clock on this machine is no outage. In our own clusters it is an injected fault.
             answer = (response.status, response.body, response.headers.get("date", ""))
             if self.config.apart and self._signers[endpoint].adopt_clock(*answer, time.time()):
                 response = client.call(endpoint, api, body, lap)
         return response
+
+    def _identify(self, endpoint: int) -> None:
+        """Ask an endpoint with throw-away keys. Raises like a request unless it answers as DynamoDB does.
+
+        The monitor has asked too, but it starts without an answer if it has watched the endpoint before.
+        """
+        timeout_s = self.config.endpoints[endpoint].timeout_s or self.config.timeout_s
+        request = self._strangers[endpoint].request(QUESTION, msgspec.json.encode(ABOUT), time.time())
+        with closing(Connection(self._addresses[endpoint], Timeouts(timeout_s, timeout_s))) as connection:
+            response = connection.exchange(request)
+        if not is_from_dynamodb(response):
+            raise NotSent(f"HTTP {response.status} {NOT_DYNAMODB}")
+        self._unidentified.discard(endpoint)
 
 
 def install(plant: Path, canary: Canary) -> None:

@@ -16,13 +16,16 @@ import msgspec
 
 from blackstart.errors import BlackstartError, InputError
 from canaries.config import Endpoint
+from canaries.dynamodb.identification import ABOUT, QUESTION, is_from_dynamodb, is_known_by_name
 from canaries.dynamodb.plan import Key, Round
 from canaries.fleet import CanaryFleet
 from canaries.monitor.canary_run import CanaryRun
-from loadgen.dynamodb.aws_credentials import KeyChain, NoCredentials
+from loadgen.address import Address
+from loadgen.dynamodb.aws_credentials import THROW_AWAY, KeyChain, NoCredentials
 from loadgen.dynamodb.schema import table_body
 from loadgen.dynamodb.table import NOT_DYNAMODB, Admin, TableFailed, await_table, described, error_of
 from loadgen.dynamodb.translate import API, body_of
+from loadgen.fleet import Credentials
 from loadgen.profiles import OpName, profile_named
 from reports.phrases import span
 from reports.rundir import Probe
@@ -42,8 +45,7 @@ DENIED: Final = "AccessDenied"
 """Prefix of the error types for a missing permission."""
 LACKING: Final = ("UnknownOperationException", "ValidationException")
 """Error types that indicate an unsupported operation."""
-OF_A_PAGE: Final = (200, 204, 301, 302, 303, 307, 308, 404, 405, 422, 501)
-"""What web servers answer to a request of DynamoDB's."""
+GATEWAY_ERRORS: Final = (500, 502, 503, 504)
 FOR_A_PAGE: Final = (
     "A plain URL is a DynamoDB endpoint. To watch a web page: --endpoint get:URL, or 'http' in a watch file."
 )
@@ -141,8 +143,8 @@ class EndpointTables:
     def _settle(self, name: str, limit_s: float) -> None:
         """Ensure that the table exists, and detect unsupported operations. Raises :class:`TableFailed` if the endpoint
         does not respond, :class:`InputError` if it refuses."""
-        admin, known, table = self._admin(name), self._known[name], self._tables[name]
         deadline = time.monotonic() + limit_s
+        admin, known, table = self._admin(name, deadline), self._known[name], self._tables[name]
         while True:
             status, answer = admin.call("DescribeTable", {"TableName": table})
             found = answer.get("Table", {})
@@ -158,8 +160,6 @@ class EndpointTables:
                     raise TableFailed(f"CreateTable {table}: {described(status, answer)}")
             elif error_of(answer).startswith(DENIED):
                 break  # the table may be usable without DescribeTable: the trial checks that
-            if status in OF_A_PAGE and not (found or error_of(answer)):
-                raise TableFailed(f"HTTP {status} {NOT_DYNAMODB}")
             if 400 <= status < 500 and "Thrott" not in error_of(answer):
                 raise InputError(f"endpoint {name} refuses: {described(status, answer)}", hint=_advice(answer))
             if time.monotonic() > deadline or self._closed:
@@ -237,8 +237,9 @@ class EndpointTables:
     def _remove(self, name: str, table: str) -> None:
         try:
             deadline = time.monotonic() + AGAIN_LIMIT_S
+            admin = self._admin(name, deadline)
             while True:  # a table cannot be deleted while it is being created
-                status, answer = self._admin(name).call("DeleteTable", {"TableName": table})
+                status, answer = admin.call("DeleteTable", {"TableName": table})
                 if error_of(answer) != IN_USE or time.monotonic() > deadline:
                     break
                 time.sleep(PAUSE_S)
@@ -251,10 +252,35 @@ class EndpointTables:
             self._known[name].made = tuple(made for made in self._known[name].made if made != table)
             self._store()
 
-    def _admin(self, name: str) -> Admin:
-        it, endpoint = self._credentials, self.endpoints[name]
+    def _admin(self, name: str, deadline: float) -> Admin:
+        """A client with the user's credentials, if the endpoint is DynamoDB. Raises :class:`TableFailed`."""
+        if not is_known_by_name(Address.parse(self.endpoints[name].url)):
+            self._identify(name, deadline)
+        return self._client(name, self._credentials)
+
+    def _identify(self, name: str, deadline: float) -> None:
+        """Raises :class:`TableFailed` unless the endpoint answers a request with throw-away keys as DynamoDB does."""
+        stranger = self._client(name, Credentials(THROW_AWAY, THROW_AWAY, self._credentials.region))
+        while True:
+            try:
+                status, _ = stranger.call(QUESTION, ABOUT)
+            except TableFailed:
+                if _has_shown_itself(stranger):
+                    return
+                raise
+            if _has_shown_itself(stranger):
+                return
+            # A load balancer answers so while the database behind it starts.
+            may_come = status in GATEWAY_ERRORS and time.monotonic() < deadline and not self._closed
+            if not may_come:
+                raise TableFailed(f"HTTP {status} {NOT_DYNAMODB}")
+            time.sleep(PAUSE_S)
+
+    def _client(self, name: str, keys: Credentials) -> Admin:
+        endpoint = self.endpoints[name]
+        region = endpoint.region or keys.region
         try:
-            return Admin([endpoint.url], it.access_key, it.secret_key, endpoint.region or it.region, it.session_token)
+            return Admin([endpoint.url], keys.access_key, keys.secret_key, region, keys.session_token)
         except ValueError as error:  # its host name does not resolve at the moment
             raise TableFailed(str(error)) from error
 
@@ -284,10 +310,12 @@ class EndpointTables:
         self._run.backlog.write(lambda: replace_file(self._file, msgspec.json.encode(self._known)))
 
 
+def _has_shown_itself(stranger: Admin) -> bool:
+    return stranger.last_response is not None and is_from_dynamodb(stranger.last_response)
+
+
 def _advice(answer: dict[str, Any]) -> str | None:
     about_keys = ("UnrecognizedClient", "InvalidSignature", "ExpiredToken", "MissingAuthentication", "IncompleteSig")
-    if not error_of(answer):
-        return FOR_A_PAGE
     if not error_of(answer).startswith(about_keys):
         return None
     return "Credentials and region are those of the environment: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION."

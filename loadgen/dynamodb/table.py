@@ -49,6 +49,8 @@ class Admin:
         self._next = 0
         self.clock_offset_s = 0.0
         """How far an endpoint's clock is ahead, once it has refused a request for that."""
+        self.last_response: Response | None = None
+        """Also one whose body is not JSON."""
 
     def call(self, operation: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Make one API call, trying each endpoint in turn; return the status and decoded body. Raises
@@ -63,6 +65,7 @@ class Admin:
                 if signer.adopt_clock(response.status, response.body, response.headers.get("date", ""), time.time()):
                     self.clock_offset_s = signer.clock_offset_s
                     response = _exchange(route, signer.request(operation, raw, time.time()))
+                self.last_response = response
                 return response.status, msgspec.json.decode(response.body, type=dict[str, Any]) if response.body else {}
             except msgspec.MsgspecError:
                 asked = f"; does it know the region {self._region}?" if response.status >= 500 else ""

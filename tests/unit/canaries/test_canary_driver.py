@@ -193,9 +193,31 @@ def test_requests_are_signed_for_the_endpoints_region_and_with_renewed_credentia
     signed = [
         (sigv4.verify("POST", "/", headers, body, secrets.get, time.time(), region="eu-west-1"), headers)
         for _, headers, body in endpoint.heard
+        if "Credential=throwaway/" not in headers["authorization"]
     ]
     assert {key for key, _ in signed} == {"AK1", "AK2"}
     assert all(headers["x-amz-security-token"] == tokens[key] for key, headers in signed)
+
+
+def test_an_endpoint_gets_credentials_only_once_it_answers_as_dynamodb(tmp_path: Path) -> None:
+    """After a restart, the monitor starts its canary without having heard from the endpoint."""
+    with odd_endpoint() as endpoint:
+        endpoint.tables["load"] = {"KeySchema": KEYS}
+        endpoint.answers["DescribeTable"] = lambda body: (200, "<h1>Welcome</h1>")
+        canaries = fleet(tmp_path, {"a": endpoint.url}, timeout_s=10.0, apart=True)
+        canaries.launch(on_this_host)
+        try:
+            canaries.await_ready(30.0)
+            probes = gather(canaries, lambda probes: len(probes) >= 5)
+            assert {(probe.outcome, probe.error) for probe in probes} == {
+                ("fail", "HTTP 200 is not a DynamoDB response")
+            }
+            assert all("Credential=throwaway/" in headers["authorization"] for _, headers, _ in endpoint.heard)
+            del endpoint.answers["DescribeTable"]
+            gather(canaries, lambda probes: any(probe.good for probe in probes))
+        finally:
+            canaries.kill()
+    assert any("Credential=key/" in headers["authorization"] for _, headers, _ in endpoint.heard)
 
 
 def test_a_configuration_that_cannot_be_used_says_why(tmp_path: Path) -> None:

@@ -10,8 +10,10 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from blackstart._shared.web.responses import Response
 from blackstart.errors import InputError
 from canaries.dynamodb.cost import monthly_usd
+from canaries.dynamodb.identification import is_from_dynamodb
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.endpoints import endpoints_watched, parse_endpoints
 from chaos.cli import run
@@ -362,3 +364,58 @@ def test_a_web_server_is_no_database(endpoint: OddEndpoint, tmp_path: Path) -> N
     with pytest.raises(InputError, match=r"HTTP 404 is not a DynamoDB response\n.*get:URL"):
         watching.companion.prepare(TABLE)
     watching.end()
+
+
+# Who gets the credentials.
+
+
+def with_credentials(endpoint: OddEndpoint) -> list[str]:
+    """The operations that were sent with the user's key or token."""
+    sent = [(operation, str(headers)) for operation, headers, _ in endpoint.heard]
+    return [operation for operation, headers in sent if "Credential=AK/" in headers or "made-up-token" in headers]
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        (200, "<h1>Welcome</h1>"),
+        (200, {"Table": "for two"}),
+        (403, {"message": "Missing Authentication Token"}),
+        (405, {}),
+        error("UnknownOperationException"),
+    ],
+)
+def test_what_is_not_dynamodb_gets_no_credentials(endpoint, tmp_path, monkeypatch, capsys, answer):
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "made-up-token")
+    endpoint.answers["DescribeTable"] = lambda body: answer
+    (tmp_path / "watch.yaml").write_text(f"version: 1\nendpoints: [{{name: shop, url: '{endpoint.url}'}}]")
+    assert run(["canaries", "--watch", str(tmp_path / "watch.yaml"), "--out", str(tmp_path / "out")]) == 2
+    assert "'http' in a watch file" in " ".join(capsys.readouterr().err.split())
+    assert (endpoint.operations(), with_credentials(endpoint)) == (["DescribeTable"], [])
+
+
+def test_a_database_behind_a_gateway_gets_them_once_it_has_refused_the_throw_away_keys(endpoint, tmp_path):
+    answers = [(503, {}), error("UnrecognizedClientException")]
+    described = 200, {"Table": {"TableStatus": "ACTIVE"}}
+    endpoint.tables[TABLE] = {"KeySchema": KEYS}
+    endpoint.answers["DescribeTable"] = lambda body: answers.pop(0) if answers else described
+    watching = Watching(endpoint.url, tmp_path)
+    watching.companion.prepare(TABLE)
+    watching.end()
+    assert with_credentials(endpoint) == endpoint.operations()[2:] != []
+
+
+def test_a_refusal_in_xml_counts_if_it_has_dynamodbs_checksum() -> None:
+    """So moto refuses an unknown key, if it is told to check them."""
+    body = b"<ErrorResponse><Code>InvalidClientTokenId</Code></ErrorResponse>"
+    assert is_from_dynamodb(Response(403, {"x-amz-crc32": "1"}, body, False))
+    assert not is_from_dynamodb(Response(403, {}, body, False))
+
+
+def test_no_table_is_removed_where_a_web_server_has_taken_the_place(endpoint, tmp_path):
+    watching = Watching(endpoint.url, tmp_path)
+    watching.companion.prepare(TABLE)
+    endpoint.heard.clear()
+    endpoint.answers["DescribeTable"] = lambda body: (404, {})
+    watching.end()
+    assert (with_credentials(endpoint), "could not be removed" in watching.said[-1]) == ([], True)

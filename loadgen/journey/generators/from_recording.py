@@ -272,7 +272,7 @@ def _left_out(recording: Recording, tracer: Tracer, write: Exchange) -> dict[str
     left_out: dict[str, list[str]] = {}
     for exchange in recording.exchanges:
         if not tracer.has_used(exchange):
-            label = exchange.label.replace(tracer.marker, "{value}")
+            label = tracer.label(exchange).replace(tracer.marker, "{value}")
             left_out.setdefault(_why_left_out(exchange, write), []).append(label)
     if recording.unreadable:
         left_out["damaged"] = recording.unreadable

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from loadgen.journey.generators.login_paths import names_a_password
 from loadgen.journey.generators.places import Steps, leaves
 from loadgen.journey.generators.recording import Exchange
 
@@ -41,7 +42,7 @@ def find_login(exchanges: Sequence[Exchange], write: Exchange) -> Exchange | Non
             if _is_password(name, exchange, hidden) or PASSWORD_IN_TEXT.search(text):
                 return exchange
     own = [exchange for exchange in sending if exchange.origin == write.origin]
-    return next(filter(is_called_login, own), None)
+    return next((exchange for exchange in own if is_called_login(exchange) or names_a_password(exchange.path)), None)
 
 
 def further_steps(exchanges: Sequence[Exchange], login: Exchange, write: Exchange) -> Iterator[Exchange]:
@@ -88,6 +89,15 @@ class Typed:
         if not has_password and [field for field in typed if field not in users] == [name]:
             return "password"
         return name or "login"
+
+    def passwords_of(self, login: Exchange) -> set[str]:
+        """The values in its query and body that are known to be passwords."""
+        passwords = set()
+        for name, text in (*login.query, *_texts(login)):
+            if text and _is_password(name, login, self._hidden):
+                passwords.add(text)
+            passwords.update(found[2] for found in PASSWORD_IN_TEXT.finditer(text))
+        return passwords
 
     def _is_typed(self, name: str, value: str) -> bool:
         innermost = name.rstrip("]").rpartition("[")[2]  # as in user[remember_me]

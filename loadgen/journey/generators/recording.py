@@ -183,12 +183,6 @@ class Exchange:
         return f"{self.url} {self._body}"
 
     @property
-    def label(self) -> str:
-        """Its name in messages. That leaves out the query and long parts of the path, which may hold a secret."""
-        path = re.sub(r"[^/]{24,}|\d{6,}", "...", self.path)
-        return "".join(filter(str.isprintable, f"{self.method} {path} {self.procedure[:40]}")).strip()
-
-    @property
     def field_names(self) -> list[str]:
         """Those in its body that have a value."""
         if self.kind in ("form", "multipart"):

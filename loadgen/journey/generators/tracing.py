@@ -16,12 +16,14 @@ from urllib.parse import unquote, urljoin, urlsplit
 from blackstart.errors import InputError
 from loadgen.journey.file import OF_A_PAGE, OF_A_WRITE, PAGE_INDEX, RANDOM
 from loadgen.journey.generators.draft import Document
+from loadgen.journey.generators.login_paths import PASSWORD_PARAMETER, typed_segments
 from loadgen.journey.generators.logins import (
     NAMED_TEXT,
     ONE_TIME_CODE,
     PASSWORD,
     PASSWORD_IN_TEXT,
     Typed,
+    access_token_in,
     is_called_login,
 )
 from loadgen.journey.generators.places import DEPTH_MAX, DISTINCTIVE, ID_IN_TEXT, capture_of, is_id, leaves, named
@@ -63,6 +65,9 @@ class Tracer:
         self.marker = marker
         self._exchanges = exchanges
         self._typed = Typed(exchanges)
+        self._passwords = self._typed.passwords_of(login) if login else set()
+        self._in_paths: set[str] = set()
+        """The secrets that a login has in its path."""
         self._write_segments: list[str] = []
         self._lookups: set[Exchange] = set()
         self._created: set[str] = set()
@@ -72,6 +77,9 @@ class Tracer:
         self._placed: dict[Exchange, tuple[str, Document]] = {}
         self._names = {"host", RANDOM, PAGE_INDEX, *OF_A_WRITE, *OF_A_PAGE}
         self._variables: dict[str, str] = {}
+        # These come first, since the write's path may repeat their secret before its token is traced to them.
+        logins = [source for source in self._before(write) if source is login or access_token_in(source)]
+        self._login_paths = {source: self._typed_in_path(source) for source in logins}
 
     def section(self, name: str) -> list[Document]:
         """The requests that were placed in a section, in the recorded order."""
@@ -104,6 +112,16 @@ class Tracer:
 
     def has_used(self, exchange: Exchange) -> bool:
         return exchange in self._placed or exchange in self._lookups
+
+    def label(self, exchange: Exchange) -> str:
+        """An exchange's name in messages, without the query and the parts of the path that may hold a secret."""
+        typed = typed_segments(exchange, (), self._passwords)
+        segments = exchange.path.split("/")
+        for index, segment in enumerate(segments):
+            if index in typed or unquote(segment) in self._in_paths or PASSWORD_PARAMETER.search(segment):
+                segments[index] = "..."
+        path = re.sub(r"[^/]{24,}|\d{6,}", "...", "/".join(segments))
+        return "".join(filter(str.isprintable, f"{exchange.method} {path} {exchange.procedure[:40]}")).strip()
 
     def uses_what_was_created(self, exchange: Exchange) -> bool:
         return not self._created.isdisjoint(_ids_in(exchange))
@@ -148,11 +166,16 @@ class Tracer:
 
     def _path(self, exchange: Exchange, section: str) -> str:
         recorded, of_write = exchange.path.split("/"), self._write.path.split("/")
+        if section == "login" and exchange not in self._login_paths:
+            self._login_paths[exchange] = self._typed_in_path(exchange)
+        typed = self._login_paths.get(exchange, {})
         segments = []
         for count, segment in enumerate(recorded, 1):
             # In a new database, an item may have the same id as its parent.
             is_shared = self._write.method == "POST" and recorded[:count] == of_write[:count]
-            if is_shared and count <= len(self._write_segments):
+            if count - 1 in typed:
+                segments.append(typed[count - 1])
+            elif is_shared and count <= len(self._write_segments):
                 segments.append(self._write_segments[count - 1])
             elif segment in self.known and segment in recorded[count:]:
                 segments.append(literal(segment))
@@ -163,8 +186,29 @@ class Tracer:
         host = "" if exchange.origin == self._write.origin else f"${{{LOGIN_HOST}}}"
         return host + "/".join(segments)
 
+    def _typed_in_path(self, login: Exchange) -> dict[int, str]:
+        """By their index, the variables for the segments of a login's path that a person has typed."""
+        segments, earlier = login.path.split("/"), self._before(login)
+        variables = {}
+        for index, role in typed_segments(login, earlier, self._passwords).items():
+            value = unquote(segments[index])
+            is_code = value.isdigit() and ONE_TIME_CODE.search(login.path)
+            is_supplied = len(value) >= DISTINCTIVE and any(capture_of(value, source.answer) for source in earlier)
+            if role != "user" and (is_code or is_supplied):
+                continue
+            variables[index] = self._typed_variable(role, value)
+            if role != "user":
+                self._in_paths.add(value)
+        return variables
+
     def _segment(self, segment: str, exchange: Exchange, section: str) -> str:
         value = unquote(segment)
+        if value in self._in_paths:
+            return self._variable("password", value)
+        if inside := PASSWORD_PARAMETER.search(segment):
+            password = self._variable("password", unquote(inside[1]))
+            rest = self._segment(segment[inside.end() :], exchange, section)
+            return self._with_value(segment[: inside.start(1)]) + password + rest
         if value in self.known:
             return self.known[value]
         if section == "login" and value.isdigit() and ONE_TIME_CODE.search(exchange.path):

@@ -383,3 +383,40 @@ def test_a_project_is_made_in_the_setup_and_a_list_keeps_its_own_number(make, tm
     page, creation = journey["setup"]
     assert (page["get"], creation["form"]["csrf"], creation["signed-in"]) == ("/projects/new", "{csrf}", True)
     assert (journey["read"]["get"], journey["list"]["get"]) == ("/demo/ticket/{id}", "/demo/report/1")
+
+
+@pytest.mark.parametrize(
+    ("path", "sends", "template"),
+    [
+        ("/login/ada/hunter2", None, "/login/${APP_USER}/${APP_PASSWORD}"),
+        ("/api/v1/sign-in/ada/open%20sesame/", {"locale": "en"}, "/api/v1/sign-in/${APP_USER}/${APP_PASSWORD}/"),
+        ("/login/sesame", {"user": "ada"}, "/login/${APP_PASSWORD}"),
+        ("/login/sesame", {"password": "sesame"}, "/login/${APP_PASSWORD}"),
+        ("/enter/password/sesame", None, "/enter/password/${APP_PASSWORD}"),
+        ("/login/user/ada/pwd/sesame", None, "/login/user/${APP_USER}/pwd/${APP_PASSWORD}"),
+        ("/enter;password=sesame;x=1", None, "/enter;password=${APP_PASSWORD};x=1"),
+        ("/login/v2/password", None, "/login/v2/password"),
+        ("/admin/login/staff", {"password": "admin"}, "/admin/login/staff"),
+    ],
+)
+def test_a_password_in_the_path_of_a_login_becomes_a_variable(journey_from, path, sends, template):
+    assert journey_from(entry("POST", path, sends=sends), SAVE, OPEN)["login"][0]["post"] == template
+
+
+@pytest.mark.parametrize("method", ["GET", "POST"])
+def test_a_password_in_a_path_is_neither_repeated_nor_printed(journey_from, capsys, method):
+    journey = journey_from(
+        entry(method, "/auth/ada/sesamy", 401),
+        entry(method, "/auth/ada/sesame", body={"token": TOKEN}),
+        entry("GET", "/ada/sesame/news"),
+        entry("POST", "/ada/sesame/notes", 201, sends={"note": "zebra4711"}, body={"id": 57}, headers={"Token": TOKEN}),
+        OPEN,
+    )
+    assert journey["write"][-1]["post"] == "/ada/${APP_PASSWORD}/notes"
+    assert "sesam" not in f"{journey} {capsys.readouterr()}"
+
+
+def test_a_path_that_a_form_has_given_is_not_typed(journey_from):
+    form = entry("GET", "/", body="<form action=/login/staff><input name=word></form>")
+    journey = journey_from(form, entry("POST", "/login/staff", sends="word=sesame"), SAVE, OPEN)
+    assert journey["login"][0]["post"] == "/login/staff"

@@ -13,6 +13,7 @@ from blackstart.nodes import NodeRef
 from blackstart.options import Strict
 from chaos.actions import Planned, SystemAction
 from chaos.faults.fields import Duration, Exact
+from chaos.playbook.passwords import masked
 from reports.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
 
 ON_A_COPY = (RESTORE_BACKUP, UPGRADE)
@@ -72,6 +73,13 @@ class RestoreBackupAction(_OnACopy):
 
     action: Literal["restore-backup"]
     with_: BackupProcedure
+
+    def complete(self, planned: Planned, nodes: Sequence[NodeRef]) -> Planned:
+        """The plan is printed and stored, so its steps have no passwords. The rehearsal runs those of the playbook."""
+        planned = super().complete(planned, nodes)
+        for step in (*planned.options["backup"], *planned.options["restore"]):
+            step["run"] = masked(step["run"])
+        return planned
 
 
 class UpgradeOptions(Strict):

@@ -37,6 +37,7 @@ from chaos.audit.playing.aftermath import Aftermath
 from chaos.audit.playing.evidence import observe, routes_are_well
 from chaos.audit.rehearsals.playbooks import REHEARSED
 from chaos.audit.rehearsals.rehearsal import Rehearsal
+from chaos.audit.rehearsals.request import Rehearsals
 from chaos.audit.rehearsals.restore import Restore
 from chaos.audit.rehearsals.upgrade import Upgrade
 from chaos.engine.game import GameDay
@@ -215,8 +216,9 @@ class Runner:
         traffic = journeys_as_in(prepared.subject.targets, prepared.topology_path.parent, self.sandbox.project)
         if updates := traffic.journeys.keys() - traffic.creating_journeys().keys():
             raise InputError(f"{kind} cannot be judged by {min(updates)}, whose next write would hide a loss")
-        if kind == RESTORE_BACKUP and self.sandbox.newer.copy.backup:
-            return Restore(self.sandbox, self.layout, traffic, self.timeout_s)
+        procedure = Rehearsals.of(prepared.playbook).backup
+        if kind == RESTORE_BACKUP and procedure is not None and self.sandbox.newer.copy.backup:
+            return Restore(self.sandbox, self.layout, traffic, self.timeout_s, procedure)
         if kind == UPGRADE and self._newer is not None:
             return Upgrade(self.sandbox, self.layout, traffic, self.timeout_s, self._newer)
         raise InputError(f"the private copy was not prepared for {kind}", hint="Name the playbook's file, not a pipe.")

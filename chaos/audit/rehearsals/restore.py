@@ -11,10 +11,13 @@ from contextlib import suppress
 
 from rich import filesize
 
+from blackstart._shared.credentials import redacted
 from blackstart.errors import Deviation
-from chaos.audit.copy.sandbox import each_container
+from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.load.journeys import Trials
+from chaos.audit.model import Layout, Traffic
 from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal
+from chaos.playbook.passwords import masked, passwords_in
 from chaos.playbook.rehearsals import BackupProcedure, Step
 from loadgen.journey.site import Failed
 from loadgen.workloads.journey import Written
@@ -29,11 +32,16 @@ LATER_WRITES_S = 2.0
 class Restore(Rehearsal):
     """The rehearsal of a restore: makes a backup under load, destroys all data, and restores the backup."""
 
-    _size = ""
-    """Of the backup, in words."""
+    def __init__(
+        self, sandbox: Sandbox, layout: Layout, traffic: Traffic, timeout_s: float, procedure: BackupProcedure
+    ) -> None:
+        super().__init__(sandbox, layout, traffic, timeout_s)
+        self._procedure = procedure
+        self._size = ""
+        """Of the backup, in words."""
 
     def _rehearse(self) -> None:
-        procedure = BackupProcedure.model_validate(self._action.options)
+        procedure = self._procedure
         trials = self._set_up_journeys()
         try:
             writes = self._write(trials)
@@ -132,9 +140,10 @@ class Restore(Rehearsal):
         """Raises :class:`Refuted`."""
         running = by_default if step.running is None else step.running
         self._let_run(running)
-        self._note(f"in {step.service}: {step.run}")
+        shown = self._sandbox.project.redact(masked(step.run))
+        self._note(f"in {step.service}: {shown}")
         if why := self._sandbox.run_shell(step.service, step.run, step.user, STEP_S):
-            raise Refuted(f"in {step.service}, '{step.run}' has failed: {why}")
+            raise Refuted(f"in {step.service}, '{shown}' has failed: {redacted(why, passwords_in(step.run))}")
 
     def _let_run(self, services: Collection[str]) -> None:
         """Have exactly these services up."""

@@ -213,7 +213,8 @@ STEPS = {
             "slow-units",
             7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
-            "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,seed_files.py} cluster/{gameday/serve,serving.py} "
+            "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,seed_files.py} "
+            "cluster/{gameday/serve,serving.py} "
             "canaries/{admission.py,dashboard,metrics,owner.py,promtool,rules,sources,status} "
             "reports/{histories,render}",
         ),

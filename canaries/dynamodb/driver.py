@@ -201,7 +201,7 @@ class Canary(ProbeRecorder):
         request = self._strangers[endpoint].request(QUESTION, msgspec.json.encode(ABOUT), time.time())
         with closing(Connection(self._addresses[endpoint], Timeouts(timeout_s, timeout_s))) as connection:
             response = connection.exchange(request)
-        if not is_from_dynamodb(response):
+        if not is_from_dynamodb(response, is_vouched_for=self.config.endpoints[endpoint].is_vouched_for):
             raise NotSent(f"HTTP {response.status} {NOT_DYNAMODB}")
         self._unidentified.discard(endpoint)
 

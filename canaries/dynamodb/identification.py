@@ -18,6 +18,7 @@ QUESTION: Final = "DescribeTable"
 ABOUT: Final = {"TableName": "blackstart-canaries"}
 """Whether that table exists does not matter."""
 CHECKSUM: Final = "x-amz-crc32"
+REFUSALS: Final = (400, 401, 403)
 OF_ANOTHER_SERVICE: Final = "UnknownOperationException"
 
 
@@ -26,8 +27,10 @@ def is_known_by_name(address: Address) -> bool:
     return on_aws(address.host)
 
 
-def is_from_dynamodb(response: Response) -> bool:
+def is_from_dynamodb(response: Response, *, is_vouched_for: bool = False) -> bool:
     """Whether the response to :data:`QUESTION` is a table's description, or an error in DynamoDB's form."""
+    if is_vouched_for and response.status in REFUSALS:
+        return True
     try:
         answer = msgspec.json.decode(response.body, type=dict[str, Any])
     except (msgspec.MsgspecError, RecursionError):

@@ -39,4 +39,5 @@ class DynamoDbEndpoint(WatchedEndpoint):
 
     def resolve(self, variables: Mapping[str, str]) -> Resolved:
         region = self.region or region_of(origin_of(self.url).host)
-        return Resolved(self.endpoint(self.url, region=region, table=self.table or ""))
+        is_vouched_for = bool(self.table or self.region)  # nobody gives a web page these
+        return Resolved(self.endpoint(self.url, region=region, table=self.table or "", is_vouched_for=is_vouched_for))

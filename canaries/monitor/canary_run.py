@@ -85,6 +85,11 @@ class MonitorTarget:
     state_dir: Path | None = None
     """Where a cluster on this machine records who is using it."""
 
+    @property
+    def label(self) -> str:
+        """The label ``watched``. It is the name at the first start: receivers route by it, and IDs contain it."""
+        return str(self.plan.extra.get("watched", self.name))
+
 
 class EventListener(Protocol):
     """Receives every event of a canary run. Must not block."""
@@ -132,11 +137,6 @@ class CanaryRun:
         """The notify file that is in force, if there is one."""
         self.update_plan(watched.plan)
         self.emit("run", state="begin", playbook="canaries", cluster=watched.id, again=again)
-
-    @property
-    def label(self) -> str:
-        """The label ``watched``. It is the name at the first start: receivers route by it, and IDs contain it."""
-        return str(self.watched.plan.extra.get("watched", self.watched.name))
 
     def emit(self, event: str, **fields: Any) -> None:
         """Append to the event log; thread-safe."""

@@ -47,7 +47,8 @@ LACKING: Final = ("UnknownOperationException", "ValidationException")
 """Error types that indicate an unsupported operation."""
 GATEWAY_ERRORS: Final = (500, 502, 503, 504)
 FOR_A_PAGE: Final = (
-    "A plain URL is a DynamoDB endpoint. To watch a web page: --endpoint get:URL, or 'http' in a watch file."
+    "A plain URL is a DynamoDB endpoint. To watch a web page: --endpoint get:URL, or 'http' in a watch file. "
+    "For DynamoDB behind a gateway, give the endpoint its 'table' or 'region' in a watch file."
 )
 ITEM_BYTES: Final = 256
 
@@ -86,7 +87,11 @@ class EndpointTables:
         self._run = canary_run
         self._credentials = canary_run.watched.credentials
         self._file = canary_run.run.canaries / "endpoints.json"
-        self._known = self._still_true(self._stored())
+        stored = self._stored()
+        for name in stored.keys() & self.endpoints.keys():
+            if stored[name].url in ("", self.endpoints[name].url):  # it has been watched before
+                self.endpoints[name] = msgspec.structs.replace(self.endpoints[name], is_vouched_for=True)
+        self._known = self._still_true(stored)
         self._pool = ThreadPoolExecutor(TOGETHER, thread_name_prefix="endpoints")
         self._again: dict[str, tuple[float, Future[None]]] = {}
         self._renew_at = time.monotonic() + RENEW_EVERY_S
@@ -253,36 +258,9 @@ class EndpointTables:
             self._store()
 
     def _admin(self, name: str, deadline: float) -> Admin:
-        """A client with the user's credentials, if the endpoint is DynamoDB. Raises :class:`TableFailed`."""
-        if not is_known_by_name(Address.parse(self.endpoints[name].url)):
-            self._identify(name, deadline)
-        return self._client(name, self._credentials)
-
-    def _identify(self, name: str, deadline: float) -> None:
-        """Raises :class:`TableFailed` unless the endpoint answers a request with throw-away keys as DynamoDB does."""
-        stranger = self._client(name, Credentials(THROW_AWAY, THROW_AWAY, self._credentials.region))
-        while True:
-            try:
-                status, _ = stranger.call(QUESTION, ABOUT)
-            except TableFailed:
-                if _has_shown_itself(stranger):
-                    return
-                raise
-            if _has_shown_itself(stranger):
-                return
-            # A load balancer answers so while the database behind it starts.
-            may_come = status in GATEWAY_ERRORS and time.monotonic() < deadline and not self._closed
-            if not may_come:
-                raise TableFailed(f"HTTP {status} {NOT_DYNAMODB}")
-            time.sleep(PAUSE_S)
-
-    def _client(self, name: str, keys: Credentials) -> Admin:
-        endpoint = self.endpoints[name]
-        region = endpoint.region or keys.region
-        try:
-            return Admin([endpoint.url], keys.access_key, keys.secret_key, region, keys.session_token)
-        except ValueError as error:  # its host name does not resolve at the moment
-            raise TableFailed(str(error)) from error
+        return _admin_of(
+            self.endpoints[name], self._credentials, lambda: time.monotonic() < deadline and not self._closed
+        )
 
     def _note(self, text: str) -> None:
         self._emit("note", text=text)
@@ -310,8 +288,54 @@ class EndpointTables:
         self._run.backlog.write(lambda: replace_file(self._file, msgspec.json.encode(self._known)))
 
 
-def _has_shown_itself(stranger: Admin) -> bool:
-    return stranger.last_response is not None and is_from_dynamodb(stranger.last_response)
+def objection_to(endpoint: Endpoint, credentials: Credentials, table: str) -> str:
+    """Why an endpoint cannot be watched, as far as a request for its table's description shows; empty if it can."""
+    try:
+        admin = _admin_of(endpoint, credentials, may_wait=lambda: False)
+        status, answer = admin.call("DescribeTable", {"TableName": endpoint.table or table})
+    except TableFailed as error:
+        return f"{error}. {FOR_A_PAGE}" if NOT_DYNAMODB in str(error) else str(error)
+    if status == 200 or error_of(answer) == MISSING or error_of(answer).startswith(DENIED):
+        return ""
+    return f"{described(status, answer)} {_advice(answer) or ''}".strip()
+
+
+def _admin_of(endpoint: Endpoint, credentials: Credentials, may_wait: Callable[[], bool]) -> Admin:
+    """A client with the user's credentials, if the endpoint is DynamoDB. Raises :class:`TableFailed`."""
+    if not is_known_by_name(Address.parse(endpoint.url)):
+        _identify(endpoint, credentials.region, may_wait)
+    return _client(endpoint, credentials)
+
+
+def _identify(endpoint: Endpoint, region: str, may_wait: Callable[[], bool]) -> None:
+    """Raises :class:`TableFailed` unless the endpoint answers a request with throw-away keys as DynamoDB does."""
+    stranger = _client(endpoint, Credentials(THROW_AWAY, THROW_AWAY, region))
+
+    def has_shown_itself() -> bool:
+        response = stranger.last_response
+        return response is not None and is_from_dynamodb(response, is_vouched_for=endpoint.is_vouched_for)
+
+    while True:
+        try:
+            status, _ = stranger.call(QUESTION, ABOUT)
+        except TableFailed:
+            if has_shown_itself():
+                return
+            raise
+        if has_shown_itself():
+            return
+        # A load balancer answers so while the database behind it starts.
+        if not (status in GATEWAY_ERRORS and may_wait()):
+            raise TableFailed(f"HTTP {status} {NOT_DYNAMODB}")
+        time.sleep(PAUSE_S)
+
+
+def _client(endpoint: Endpoint, keys: Credentials) -> Admin:
+    region = endpoint.region or keys.region
+    try:
+        return Admin([endpoint.url], keys.access_key, keys.secret_key, region, keys.session_token)
+    except ValueError as error:  # its host name does not resolve at the moment
+        raise TableFailed(str(error)) from error
 
 
 def _advice(answer: dict[str, Any]) -> str | None:

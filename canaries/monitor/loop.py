@@ -228,7 +228,9 @@ class CanaryWatch:
         if file is None:
             return []
         rules = [alarm.rule for alarm in self.board.alarms if alarm.rule.name not in self._dead]
-        routing = route(file, list(self._excuses.entries.values()), rules, self.canary_run.label, self.board.each)
+        routing = route(
+            file, list(self._excuses.entries.values()), rules, self.canary_run.watched.label, self.board.each
+        )
         return [*file.warnings(), *routing.warnings()]
 
     def until(

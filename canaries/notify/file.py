@@ -107,8 +107,8 @@ class Receiver(_Model):
     )
     match: dict[str, str] = Field(
         default={},
-        description="only alarms with all these labels, this severity or this endpoint; a|b: either value; "
-        "an empty value: without the label",
+        description="only alarms with all these labels, this severity or this endpoint; "
+        "values that a vertical bar separates: any of them; an empty value: without the label",
     )
     gather: Seconds = Field(
         default=12.0,

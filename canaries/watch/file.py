@@ -167,7 +167,11 @@ KIND: Final = DocumentKind(
 
 _BYTES_MAX: Final = 8 << 20
 _VALUES_MAX: Final = 100 * PAGES_MAX
-_UNITS_MEANT: Final = {"duration": ("m", "h"), "certificate": ("d",), "expires": ("m", "h", "d")}
+_UNITS_MEANT: Final = {
+    "certificate": ("d",),
+    **dict.fromkeys(("duration", "grace", "session"), ("m", "h")),
+    **dict.fromkeys(("expires", "period"), ("m", "h", "d")),
+}
 """The fields in which a number without a unit is seldom meant as seconds."""
 
 

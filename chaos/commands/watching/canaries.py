@@ -29,7 +29,7 @@ from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader, reloading
 from canaries.monitor.summary import summary
 from canaries.monitor.writers import Writers
-from canaries.notify.file import NotifyFile
+from canaries.notify.file import NotifyFile, load
 from canaries.orders import ServiceOrders
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
@@ -38,11 +38,12 @@ from chaos.commands.terminal import at_terminal, console
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
 from chaos.commands.watching.edits import Edition, Edits, NotifyEdits, active_faults
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
-from chaos.commands.watching.notify import NotifyOption, TestOption, receivers_of, tell_receivers
+from chaos.commands.watching.notify import NotifyOption, tell_receivers, warn
 from chaos.commands.watching.request import WatchRequest, wanted_by
 from chaos.commands.watching.restart_command import command_of
 from chaos.commands.watching.rules import RulesOption, rules_of
 from chaos.commands.watching.silence import ForOption, ReasonOption, SilenceOption, silence_by_hand
+from chaos.commands.watching.trial import TestOption, try_everything
 from chaos.machines.claims import Use
 from loadgen.dynamodb.aws_credentials import KeyChain, NoCredentials
 from loadgen.fleet import on_this_host
@@ -152,15 +153,23 @@ def canaries(
         print(json.dumps(policy, indent=2))
         return
     if delete_writes:
-        Writers(wanted.services, out, warn).delete_all()
+        all_writers(wanted, out=out).delete_all()
         return
+    if test:
+        monitor = None
+        if wanted.endpoints:
+            tried = continued(at_endpoints(wanted, keep_table), out)
+            edits = Edits(wanted, tried, rules_of(rules, threshold), reloader, read, partial(all_writers, out=out))
+            monitor = edits.current, tried
+        raise typer.Exit(try_everything(notify, monitor, may_write=allow_writes, as_json=as_json))
     notify_edits = NotifyEdits(notify)
-    receivers = receivers_of(notify, test=test, as_json=as_json)
+    receivers = None if notify is None else load(notify)[0]
     written = rules_of(rules, threshold)
     writers_of = partial(allowed_writers, out=out, allowed=allow_writes)
     writers_of(wanted)  # before any question about costs
     if wanted.endpoints:
-        watched = continued(at_endpoints(wanted, keep_table, yes), out)
+        agree_to_cost(wanted, agreed=yes)
+        watched = continued(at_endpoints(wanted, keep_table), out)
     else:
         watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
     again = command_of(context, None if wanted.endpoints else watched.id)
@@ -168,8 +177,12 @@ def canaries(
     watch_until(seconds, Edits(wanted, watched, written, reloader, read, writers_of), reporting, again)
 
 
+def all_writers(wanted: WatchRequest, *, out: Path) -> Writers:
+    return Writers(wanted.services, out, warn)
+
+
 def allowed_writers(wanted: WatchRequest, *, out: Path, allowed: bool) -> Writers:
-    writers = Writers(wanted.services, out, warn)
+    writers = all_writers(wanted, out=out)
     writers.require_consent(allowed=allowed)
     return writers
 
@@ -279,9 +292,8 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
         raise
 
 
-def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> MonitorTarget:
-    """Confirm any AWS cost and build the canaries' target from endpoints; sends nothing. Raises :class:`InputError`."""
-    agree_to_cost(wanted, agreed=agreed)
+def at_endpoints(wanted: WatchRequest, keep_table: bool) -> MonitorTarget:
+    """Build the canaries' target from endpoints; sends nothing. Raises :class:`InputError`."""
     try:
         keys = KeyChain(on_aws=any(map(is_paid, wanted.databases))) if wanted.databases else None
         return endpoints_watched(
@@ -294,10 +306,6 @@ def at_endpoints(wanted: WatchRequest, keep_table: bool, agreed: bool) -> Monito
         )
     except NoCredentials as error:
         raise InputError(str(error)) from error
-
-
-def warn(text: str) -> None:
-    console().print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
 def agree_to_cost(wanted: WatchRequest, *, agreed: bool) -> None:

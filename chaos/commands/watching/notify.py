@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -12,12 +11,11 @@ from typing import Annotated, Any
 
 import typer
 
-from blackstart.errors import ExitCode, InputError
 from canaries.monitor.canary_run import CanaryRun
 from canaries.notify.bodies import LISTED_MAX
 from canaries.notify.delivery import DeliveryResult, deliver
 from canaries.notify.episodes import Notice
-from canaries.notify.file import NotifyFile, Receiver, Secrets, load
+from canaries.notify.file import NotifyFile, Receiver, Secrets
 from canaries.notify.notifier import Notifier, Result
 from canaries.notify.store import FILE, Store
 from chaos.commands.terminal import console
@@ -25,7 +23,6 @@ from chaos.commands.terminal import console
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")
 ]
-TestOption = Annotated[bool, typer.Option("--test", help="Only send a test alarm to each receiver of --notify.")]
 SAID_MAX = 200
 TEST_AGE_S = 600.0
 """Alertmanager passes an alert on at once if it is older than its route's ``group_wait``."""
@@ -39,22 +36,8 @@ WORDS = {
 }
 
 
-def receivers_of(name: str | None, *, test: bool, as_json: bool) -> NotifyFile | None:
-    """Load the ``--notify`` file. With ``--test``, test each receiver and exit."""
-    if name is None:
-        if test:
-            raise InputError("--test needs receivers: name their file with --notify")
-        return None
-    file, secrets = load(name)
-    if test:
-        raise typer.Exit(try_receivers(file, secrets, as_json=as_json))
-    return file
-
-
-def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
-    """Send one test alarm to each receiver and print the responses; return the exit code."""
-    for text in file.warnings():
-        _warn(f"warning: {text}")
+def try_receivers(file: NotifyFile, secrets: Secrets) -> list[dict[str, Any]]:
+    """Send one test alarm to each receiver, and return their responses."""
     notice = Notice(alarm="blackstart-test", state="test", watched="a test", since_s=time.time())
     with ThreadPoolExecutor(len(file.receivers)) as pool:
         answers = list(pool.map(partial(_try_receiver, notice), file.receivers))
@@ -62,13 +45,7 @@ def try_receivers(file: NotifyFile, secrets: Secrets, *, as_json: bool) -> int:
     for receiver, answer in zip(file.receivers, answers, strict=True):
         said = " ".join(secrets.mask(answer.said).split())[:SAID_MAX]
         rows.append({"name": receiver.name, "ok": answer.ok, "answer": answer.why, "said": said})
-    if as_json:
-        print(json.dumps({"schema": 1, "receivers": rows}))
-    else:
-        for row in rows:
-            mark = "ok     " if row["ok"] else "FAILED "
-            print(f"{mark}{row['name']} {row['answer']}{': ' if row['said'] else ''}{row['said']}")
-    return int(ExitCode.PASSED if all(answer.ok for answer in answers) else ExitCode.FAILED)
+    return rows
 
 
 def _try_receiver(notice: Notice, receiver: Receiver) -> DeliveryResult:
@@ -89,8 +66,8 @@ def _try_receiver(notice: Notice, receiver: Receiver) -> DeliveryResult:
     return opened
 
 
-def _warn(text: str) -> None:
-    console().print(text, style="yellow", markup=False, soft_wrap=True)
+def warn(text: str) -> None:
+    console().print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
 def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float) -> Notifier | None:
@@ -98,9 +75,9 @@ def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: 
     if file is None:
         return None
     if not any(receiver.heartbeat_s for receiver in file.receivers):
-        _warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
-    store = Store(canary_run.run.canaries / FILE, _warn)
-    notifier = Notifier(file, canary_run.label, look_back_s, partial(report, canary_run), store=store)
+        warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
+    store = Store(canary_run.run.canaries / FILE, warn)
+    notifier = Notifier(file, canary_run.watched.label, look_back_s, partial(report, canary_run), store=store)
     for event in notifier.resume(canary_run.remembered("fault", "alarm", "notify")):
         canary_run.restore_clearing(event)
     canary_run.firing.update(notifier.firing)

@@ -13,13 +13,14 @@ from canaries.alarms.availability import overdue_after
 from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
 from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.kinds.journey import JourneyEndpoint
+from canaries.masking import masked, secrets_of
 from canaries.monitor.endpoints import parse_endpoints
 from canaries.monitor.watchlist import Watchlist
 from canaries.orders import Service
 from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import Resolved, WatchedEndpoint
 from canaries.watch.file import KIND, SecondSource, WatchFile, load
-from canaries.watch.maintenance import is_chosen
+from canaries.watch.maintenance import PlannedPeriod, is_chosen
 from canaries.watch.registry import AnyEndpoint
 from canaries.watch.resolving import catalog_entry, resolved
 from chaos.playbook.model import CanarySpec
@@ -89,9 +90,17 @@ def wanted_by(
         one = resolved(_limited(entry, write_limit), file.variables)
         found.append(one._replace(endpoint=_timed(one.endpoint, entry, spec)))
         entries.append(catalog_entry(entry, one.endpoint.url, spec.interval))
-    watchlist = Watchlist(entries, file.maintenance, file.silences, file.status_page, warnings=[*_idle_parts(file)])
+    maintenance, silences = (_masked(periods, file) for periods in (file.maintenance, file.silences))
+    watchlist = Watchlist(entries, maintenance, silences, file.status_page, warnings=[*_idle_parts(file)])
     wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file, watchlist=watchlist)
     return wanted.with_endpoints(found)
+
+
+def _masked(periods: Sequence[PlannedPeriod], file: WatchFile) -> list[PlannedPeriod]:
+    reasons = "\n".join(period.reason for period in periods)
+    used = {name: value for name, value in file.variables.items() if value in reasons}
+    secrets = secrets_of(used, readable=[entry.called for entry in file.endpoints])
+    return [period.model_copy(update={"reason": masked(period.reason, secrets)}) for period in periods]
 
 
 def _timed(endpoint: Endpoint, entry: WatchedEndpoint, spec: CanarySpec) -> Endpoint:

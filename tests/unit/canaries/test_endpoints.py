@@ -419,3 +419,17 @@ def test_no_table_is_removed_where_a_web_server_has_taken_the_place(endpoint, tm
     endpoint.answers["DescribeTable"] = lambda body: (404, {})
     watching.end()
     assert (with_credentials(endpoint), "could not be removed" in watching.said[-1]) == ([], True)
+
+
+def test_a_gateways_own_refusal_will_do_for_an_endpoint_that_was_watched_before(endpoint, tmp_path):
+    endpoint.tables[TABLE] = {"KeySchema": KEYS}
+    first = Watching(endpoint.url, tmp_path)
+    first.companion.prepare(TABLE)
+    first.end()
+    endpoint.heard.clear()
+    answers = [(403, "<h1>Forbidden</h1>"), (200, {"Table": {"TableStatus": "ACTIVE"}})]
+    endpoint.answers["DescribeTable"] = lambda body: answers[len(endpoint.heard) > 1]
+    second = Watching(endpoint.url, tmp_path)
+    (prepared,) = second.companion.prepare(TABLE)
+    second.end()
+    assert (prepared.is_vouched_for, bool(with_credentials(endpoint))) == (True, True)

@@ -50,7 +50,9 @@ def refusal(kind, text):
     ],
 )
 def test_a_mistake_in_an_endpoint(fields, said):
-    told = refusal(WATCH, f"version: 1\nendpoints: [{{http: 'http://h', {fields}}}]")
+    kinds = dict.fromkeys(("password", "settings"), "client: redis, host: h,") | {"url": ""}
+    kind = kinds.get(fields.partition(": ")[0], "http: 'http://h',")
+    told = refusal(WATCH, f"version: 1\nendpoints: [{{{kind} {fields}}}]")
     assert said in told
     assert SECRET not in told
 
@@ -58,7 +60,7 @@ def test_a_mistake_in_an_endpoint(fields, said):
 @pytest.mark.parametrize(
     ("kind", "text", "said"),
     [
-        (WATCH, "endpoints: ['https://me:SECRET@h/SECRET']", "not 'https://***@h/***'"),
+        (WATCH, "endpoints: ['https://me:SECRET@h/SECRET']", "should be a mapping"),
         (NOTIFY, "receivers: [{name: a, headers: {Authorization Bearer SECRET}}]", "Authorization ***"),
         (JOURNEY, "headers: 'Cookie: SECRET'", "headers: should be a mapping"),
         (JOURNEY, "basic-auth: ['me:SECRET']", "basic-auth: should be"),

@@ -1,0 +1,108 @@
+"""``blackstart canaries --test``: tries the whole way from each endpoint to the people who would be paged."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from functools import partial
+from typing import Annotated, Any, Final
+
+import typer
+
+from blackstart.errors import ExitCode, InputError
+from canaries.alarms.availability import overdue_after
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.watchdog import DISK_FULL, Watchdog
+from canaries.config import CANARY
+from canaries.history.catalog import Entry
+from canaries.monitor.canary_run import MonitorTarget
+from canaries.monitor.endpoint_tables import objection_to
+from canaries.monitor.loop import REFUSED
+from canaries.monitor.trial import Trial
+from canaries.notify.file import NotifyFile, load
+from canaries.notify.routing import Routing, route
+from chaos.commands.watching.edits import Edition
+from chaos.commands.watching.notify import try_receivers, warn
+from reports.phrases import listed
+
+TestOption = Annotated[
+    bool,
+    typer.Option("--test", help="Only probe each endpoint once, and send a test alarm to each receiver of --notify."),
+]
+MARKS: Final = {"ok": "ok", "failed": "FAILED", "skipped": "skipped"}
+Row = dict[str, Any]
+
+
+def try_everything(
+    notify: str | None, monitor: tuple[Edition, MonitorTarget] | None, *, may_write: bool, as_json: bool
+) -> int:
+    """Try the endpoints of a ``monitor``, if any, and the receivers. Prints the results, and returns the exit code."""
+    if notify is None and monitor is None:
+        raise InputError("--test needs receivers: name their file with --notify")
+    file, secrets = (None, None) if notify is None else load(notify)
+    result: dict[str, Any] = {"schema": 1}
+    warnings = file.warnings() if file else ["no receiver is named with --notify, so nobody would be paged"]
+    if monitor is not None:
+        routing = _routing_of(file, *monitor) if file else None
+        warnings += [*monitor[0].watchlist.warnings, *(routing.warnings() if routing else ())]
+        result |= {"endpoints": [], "warnings": warnings}
+        for row in _endpoint_rows(*monitor, routing, may_write=may_write):
+            result["endpoints"].append(row)
+            warnings += row.pop("warnings")
+            if not as_json:
+                print(_endpoint_line(row, has_receivers=file is not None), flush=True)
+    result["receivers"] = try_receivers(file, secrets) if file and secrets else []
+    if as_json:
+        print(json.dumps(result))
+    else:
+        for row in result["receivers"]:
+            print(_receiver_line(row), flush=True)
+    for text in warnings:
+        warn(f"warning: {text}")
+    has_failed = any(row["result"] == "failed" for row in result.get("endpoints", ()))
+    has_failed |= not all(row["ok"] for row in result["receivers"])
+    return int(ExitCode.FAILED if has_failed else ExitCode.PASSED)
+
+
+def _endpoint_rows(
+    edition: Edition, watched: MonitorTarget, routing: Routing | None, *, may_write: bool
+) -> Iterator[Row]:
+    wanted = edition.wanted
+    limit_s = overdue_after(wanted.spec.timeout, wanted.spec.window)
+    of_database = partial(objection_to, credentials=watched.credentials, table=wanted.table)
+    trial = Trial(edition.writers, limit_s, of_database, may_write=may_write)
+    for tried in trial.of_all(wanted.endpoints, wanted.services):
+        yield tried._asdict() | {"pages": list(routing.paged[tried.name]) if routing else []}
+
+
+def _routing_of(file: NotifyFile, edition: Edition, watched: MonitorTarget) -> Routing:
+    """Route the alarms that the monitor would have."""
+    wanted, watchlist, spec = edition.wanted, edition.watchlist, edition.wanted.spec
+    entries = {one.az: Entry(name=one.az, interval_s=spec.interval) for one in wanted.endpoints}
+    entries |= {entry.name: entry for entry in watchlist.entries}
+    times: dict[str, Any] = {"window_s": spec.window, "grace_s": 0.0, "each": watched.each}
+    reported = (DISK_FULL, *REFUSED.values())
+    board = AlarmBoard(
+        entries,
+        0.0,
+        **times,
+        threshold=spec.threshold,
+        rules=[*watchlist.latency_rules, *watchlist.rules],
+        excusing=wanted.probing.excusing,
+        watchdog=Watchdog([CANARY], entries, interval_s=spec.interval, reported=reported, **times),
+        services=[endpoint for endpoint in wanted.endpoints if endpoint.steps],
+        disabled=watchlist.disabled,
+    )
+    return route(file, list(entries.values()), [alarm.rule for alarm in board.alarms], watched.label, watched.each)
+
+
+def _endpoint_line(row: Row, *, has_receivers: bool) -> str:
+    line = f"{MARKS[row['result']]:<8}endpoint {row['name']}: {row['why']}"
+    if has_receivers:
+        line += f"; its outage pages {listed(row['pages']) or 'nobody'}"
+    return line
+
+
+def _receiver_line(row: Row) -> str:
+    mark = "ok     " if row["ok"] else "FAILED "
+    return f"{mark}{row['name']} {row['answer']}{': ' if row['said'] else ''}{row['said']}"

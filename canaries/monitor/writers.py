@@ -10,7 +10,7 @@ from typing import Final
 
 from blackstart.client import BadClient
 from blackstart.errors import Deviation, InputError
-from canaries.kinds.journey import JourneyOrders
+from canaries.journey_store import JourneyOrders
 from canaries.masking import masked
 from canaries.orders import Service, ServiceOrders, Writing
 from canaries.probing import Failure

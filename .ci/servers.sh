@@ -7,5 +7,5 @@ apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
   prometheus prometheus-alertmanager prometheus-blackbox-exporter etcd-server redis-server openssh-server libfaketime \
   postgresql mariadb-server-core mariadb-client-core rabbitmq-server haproxy memcached nginx-light \
-  cron dnsmasq-base opensmtpd
+  cron dnsmasq-base exim4-daemon-light
 command -v docker-compose >/dev/null || apt-get install -y -qq --no-install-recommends docker-compose

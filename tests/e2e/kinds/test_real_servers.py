@@ -131,35 +131,41 @@ def test_conditions_and_a_login_with_nginx(tmp_path):
             pager.awaits(f"cfa-endpoint-{name}", "cleared")
 
 
-SMTPD = """
-pki mail cert "{home}/chain.pem"
-pki mail key "{home}/chain.key"
-listen on 127.0.0.1 port {port} {tls} hostname mail.test
-action "drop" mda "/bin/true" user nobody
-match for local action "drop"
+EXIM = """
+primary_hostname = mail.test
+local_interfaces = 127.0.0.1.{port}
+exim_user = root
+exim_group = root
+keep_environment =
+spool_directory = {home}/spool
+log_file_path = {home}/%s.log
+pid_file_path = {home}/exim.pid
+tls_certificate = {home}/chain.pem
+tls_privatekey = {home}/chain.key
+tls_advertise_hosts = {hosts}
 """
 
 
 @pytest.mark.root
-def test_starttls_with_opensmtpd(tmp_path):
+def test_starttls_with_exim(tmp_path):
     port = reserved_port()
 
-    def smtpd(tls="tls pki mail", **days):
-        chain(tmp_path, is_rsa=True, **days)  # Debian's OpenSMTPD cannot sign with other keys
-        (tmp_path / "smtpd.conf").write_text(SMTPD.format(home=tmp_path, port=port, tls=tls))
-        return running(*in_private(["/run", "/var/spool"], f"exec {program('smtpd')} -d -f {tmp_path}/smtpd.conf"))
+    def exim(hosts="*", **days):
+        chain(tmp_path, **days)
+        (tmp_path / "exim.conf").write_text(EXIM.format(home=tmp_path, port=port, hosts=hosts))
+        return running(program("exim4"), "-bdf", "-C", tmp_path / "exim.conf")
 
     root, _ = chain(tmp_path)
     entry = {"name": "mail", "tls-port": f"127.0.0.1:{port}", "starttls": "smtp", "tls": {"ca-file": str(root)}}
     with paged(tmp_path, entry) as pager:
-        with smtpd(intermediate_days=2):
+        with exim(intermediate_days=2):
             assert "intermediate" in pager.awaits("certificate-expires-mail", "fired")
-        with smtpd():
+        with exim():
             pager.awaits("certificate-expires-mail", "cleared")
             pager.awaits_calm("mail")
-        with smtpd(tls=""):
+        with exim(hosts=""):
             pager.awaits("cfa-endpoint-mail", "fired")
-        with smtpd():
+        with exim():
             pager.awaits("cfa-endpoint-mail", "cleared")
 
 

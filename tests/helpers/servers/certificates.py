@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 HOUR = datetime.timedelta(hours=1)
@@ -49,14 +49,12 @@ def certificate(directory: Path, address: str = "127.0.0.1") -> tuple[Path, ssl.
     return public, context
 
 
-def chain(
-    directory: Path, *, leaf_days: float = 80, intermediate_days: float = 800, is_rsa: bool = False
-) -> tuple[Path, ssl.SSLContext]:
+def chain(directory: Path, *, leaf_days: float = 80, intermediate_days: float = 800) -> tuple[Path, ssl.SSLContext]:
     """Like :func:`certificate`, with a root and an intermediate authority. The server's are in chain.pem and .key."""
     now = datetime.datetime.now(datetime.UTC)
     made, issuer, issuers_key = [], None, None
     for title, days in {"root": 8000, "intermediate": intermediate_days, "leaf": leaf_days}.items():
-        key = rsa.generate_private_key(65537, 2048) if is_rsa else ec.generate_private_key(ec.SECP256R1())
+        key = ec.generate_private_key(ec.SECP256R1())
         name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, title)])
         is_authority, signer = title != "leaf", issuers_key or key
         usage = x509.KeyUsage(True, False, False, False, False, is_authority, is_authority, False, False)

@@ -122,6 +122,8 @@ def show_hidden_plan(prepared: Prepared, out: Console) -> None:
     out.print("[bold]A drill with a hidden fault[/bold]")
     for name, text in facts.items():
         out.print(f"  [cyan]{name:>9}[/cyan]  {escape(text)}")
+    if prepared.playbook.warnings:  # whose texts could give a fault's time limit away
+        out.print("[yellow]warning:[/yellow] a time in the playbook may be misread; 'blackstart plan' says which")
     for problem in prepared.unworkable:
         out.print(f"[yellow]invalid:[/yellow] {escape(problem)}")
 

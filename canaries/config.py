@@ -61,6 +61,8 @@ class Endpoint(msgspec.Struct, frozen=True):
     timeout_s: float = 0.0
     limit_s: float = 0.0
     """For a whole probe. Each of these three overrides the canary's, unless it is 0."""
+    max_latency_ms: float = 0.0
+    """A service's right answer that takes longer counts as failed, unless this is 0."""
     is_vouched_for: bool = False
     """Whether it is taken for DynamoDB also behind a gateway that refuses unknown keys in words of its own."""
     conditions: tuple[ConditionKind, ...] = ()

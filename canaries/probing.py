@@ -96,7 +96,10 @@ class Recorder:
     def _record(self, endpoint: Endpoint, began_s: float, fields: dict[str, Any]) -> None:
         took_ms = round((boot_s() - began_s) * 1000, 2)
         place: dict[str, Any] = {"az": self._az, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
-        probe = Probe(boot=round(began_s, 4), ms=took_ms, **place, **fields)
+        if fields["outcome"] == "ok" and 0 < endpoint.max_latency_ms < took_ms:
+            fields.update(outcome="wrong", error=f"an answer after more than {endpoint.max_latency_ms:g} ms")
+        fields.setdefault("ms", took_ms)
+        probe = Probe(boot=round(began_s, 4), **place, **fields)
         with self._lock:
             self.sent += 1
             self.good += probe.good

@@ -46,7 +46,7 @@ class Trouble:
             self.failing.discard(az)
             if not probe.good:
                 self.failing.add(az)
-        if self._answered_s.setdefault(az, at_s) < at_s and (probe.status or probe.good):
+        if self._answered_s.setdefault(az, at_s) < at_s and (probe.status or probe.good or probe.outcome == "wrong"):
             self._answered_s[az] = at_s
         if probe.error and not probe.good:
             self.errors[az] = probe.error[:200]

@@ -10,7 +10,7 @@ description: >
 tags: [transactions, partition]
 topology: small
 seed: 23
-load: {profile: bank, rate: 50, users: 60, floor: 30, keys: 10}   # any write in progress cancels a read of all accounts
+load: {profile: bank, rate: 50, users: 300, floor: 30, keys: 10}   # any write in progress cancels a read of all accounts
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}

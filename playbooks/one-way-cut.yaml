@@ -7,7 +7,7 @@ description: >
 tags: [partition, one-way]
 topology: small
 seed: 19
-load: {profile: mixed, rate: 240, users: 90, floor: 150, keys: 500}
+load: {profile: mixed, rate: 240, users: 900, floor: 150, keys: 500}
 steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}

@@ -6,7 +6,7 @@ description: >
 tags: [power, zone, quorum]
 topology: small
 seed: 29
-load: {profile: mixed, rate: 200, users: 90, floor: 100, keys: 1000}
+load: {profile: mixed, rate: 200, users: 900, floor: 100, keys: 1000}
 canaries: {window: 5s}
 steady-state-hypothesis:
   probes:

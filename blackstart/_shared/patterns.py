@@ -36,7 +36,9 @@ def check_json_path(path: str) -> str:
     try:
         jmespath.compile(path)
     except (JMESPathError, RecursionError):
-        raise ValueError('is not a JMESPath expression, such as data.id or items[0]."order-id"') from None
+        raise ValueError(
+            'is not a JMESPath expression, such as data.id, items[0]."order-id" or depth < `100`'
+        ) from None
     return path
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,7 +14,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from canaries.dashboard.budgets import budget_row
 from canaries.dashboard.words import DAY_S, HOUR_S
-from canaries.history.incidents import read_failures, read_incidents
+from canaries.history.incidents import FailedProbe, read_failures, read_incidents
 from canaries.history.series import COARSE_S, FINE_S, KEPT_S
 from canaries.history.uptime import copy_endpoint, scratch_database
 from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
@@ -47,10 +48,17 @@ def history_of(run: Path, name: str, now: float, budgets: Sequence[ErrorBudget],
     return {
         "now": now,
         "charts": charts,
-        "budgets": [budget_row(budget, f"endpoint {name}") for budget in budgets],
+        # For one endpoint, the objective of all and that of each may come to the same.
+        "budgets": [row for row, _ in groupby(budget_row(budget, f"endpoint {name}") for budget in budgets)],
         "incidents": read_incidents(run / "canaries", name),
-        "failures": read_failures(run / "canaries", name),
+        "failures": _without_repeats(read_failures(run / "canaries", name)),
     }
+
+
+def _without_repeats(failures: Iterable[FailedProbe]) -> list[tuple[FailedProbe, int]]:
+    """The newest of each series of equal failures, with the length of the series."""
+    series = [list(alike) for _, alike in groupby(failures, lambda one: (one.operation, one.error, one.answer))]
+    return [(alike[0], len(alike)) for alike in series]
 
 
 def _chart(db: sqlite3.Connection, now: float, label: str, length_s: float, step_s: float) -> dict[str, Any]:

@@ -14,6 +14,8 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
 PATH: Final = re.compile(r"/job/(?P<name>[^/?]+)/(?P<secret>[\w.~-]+)(?:/(?P<event>start|fail|\d{1,3}))?/?(?:\?.*)?")
+FAILURE_IN_QUERY: Final = re.compile(r"[?&](success=false|status=down)(&|$)", re.IGNORECASE)
+"""As scripts that were written for other monitors say it. That must not count as a success."""
 BODY_BYTES_MAX: Final = 1 << 20
 """A job may send its output. That is read, so that it gets its answer, and dropped."""
 CONNECTIONS_MAX: Final = 200
@@ -46,7 +48,10 @@ class Handler(BaseHTTPRequestHandler):
         job = self.server.jobs.get(unquote(path["name"]))
         if job is None or not hmac.compare_digest(job.secret.encode(), path["secret"].encode()):
             return HTTPStatus.NOT_FOUND
-        job.hear(path["event"] or "0")
+        if FAILURE_IN_QUERY.search(self.path):
+            job.hear("fail")
+        else:
+            job.hear(path["event"] or "0")
         return HTTPStatus.OK
 
     def log_message(self, format: str, *args: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, ClassVar
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, model_validator
 
 from canaries.watch.endpoint import Name, Resolved, WatchedEndpoint
 from canaries.watch.fields import URL_SCHEMA, Table, origin_of
@@ -32,6 +32,12 @@ class DynamoDbEndpoint(WatchedEndpoint):
     )
     table: Table | None = Field(default=None, description="overrides the top-level table")
     region: Name | None = Field(default=None, description="for which requests are signed")
+
+    @model_validator(mode="after")
+    def has_no_max_latency(self) -> DynamoDbEndpoint:
+        if self.max_latency is not None:
+            raise ValueError("for DynamoDB, write 'timeout' or 'latency' in place of 'max-latency'")
+        return self
 
     @property
     def address(self) -> str:

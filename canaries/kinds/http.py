@@ -57,6 +57,8 @@ def _statuses_in(value: Any) -> Iterator[Any]:
                 if span[1] > span[2]:
                     raise ValueError("write the lower status first")
                 yield from range(int(span[1]), int(span[2]) + 1)
+            elif isinstance(status, str) and not re.fullmatch(r"[\d.]+", status.strip()):
+                raise ValueError("write a status, a range such as 2xx or 200-499, or a list of these")
             else:
                 yield status
 

@@ -13,6 +13,7 @@ from typing import Annotated, ClassVar, Final
 from cronsim import CronSim, CronSimError
 from pydantic import AfterValidator, Field, model_validator
 
+from blackstart._shared.documents.schema import EXACT
 from canaries.jobs.deadlines import Deadlines, JobState, Schedule
 from canaries.jobs.listener import Job, Listener
 from canaries.memory import Memory
@@ -22,6 +23,7 @@ from canaries.probing import Failure
 from canaries.rules.objective import TimeZone
 from canaries.watch.endpoint import Name, Resolved, WatchedEndpoint
 from canaries.watch.fields import HostAndPort, host_and_port
+from reports.phrases import moment
 
 SECRET_LENGTH_MIN: Final = 16
 YEAR_S: Final = 366 * 86400
@@ -63,7 +65,9 @@ class JobEndpoint(WatchedEndpoint):
     kind: ClassVar[str] = "job"
 
     job: Name = Field(description="the name of a job that must report, at http://LISTEN/job/NAME/SECRET")
-    secret: Annotated[str, AfterValidator(_secret)] = Field(description="its own, such as ${BACKUP_SECRET}")
+    secret: Annotated[str, AfterValidator(_secret)] = Field(
+        description="its own, such as ${BACKUP_SECRET}", json_schema_extra=EXACT
+    )
     period: Annotated[Seconds, Field(ge=1, le=YEAR_S)] | None = Field(
         default=None, description="a run is due so long after the last report"
     )
@@ -80,8 +84,8 @@ class JobEndpoint(WatchedEndpoint):
             raise ValueError("a job has either a 'period' or a 'schedule'")
         if self.period is not None and "time_zone" in self.model_fields_set:
             raise ValueError("only a 'schedule' has a 'time-zone'")
-        if self.latency is not None:
-            raise ValueError("a job has no 'latency': 'grace' limits how long it may take")
+        if self.latency is not None or self.max_latency is not None:
+            raise ValueError("a job has no latency: 'grace' limits how long it may take")
         return self
 
     @property
@@ -141,9 +145,10 @@ class JobCanary:
         if not problem and not self._deadlines.state.is_known:
             context.recorder.undecided(context.endpoint)
             return
-        with suppress(Failure), context.recorder.probe(context.endpoint, "request"):
+        with suppress(Failure), context.recorder.probe(context.endpoint, "request") as fields:
+            fields["ms"] = 0.0  # nothing was sent
             if problem:
-                raise Failure("fail", problem)
+                raise Failure("wrong", problem)
 
     def _attend(self) -> str:
         """The job's problem, if it has one. Raises :class:`OSError` if nobody listens."""
@@ -166,9 +171,9 @@ class JobCanary:
             if event == "start":
                 self._deadlines.start(now)
             elif event == "fail":
-                self._deadlines.end(now, "it has reported a failure")
+                self._deadlines.end(now, f"it reported a failure at {moment(now)}")
             elif int(event):
-                self._deadlines.end(now, f"it has ended with the exit code {int(event)}")
+                self._deadlines.end(now, f"it ended with the exit code {int(event)} at {moment(now)}")
             else:
                 self._deadlines.end(now)
             self._save()

@@ -16,12 +16,18 @@ from blackstart.options import Strict
 from canaries.watch.fields import Texts
 
 
+def _expression(text: str) -> str:
+    if text.upper().startswith("[BODY]"):  # valid, but it would never find anything
+        raise ValueError("leave out [BODY]: an expression begins at the body, as in db.status")
+    return check_json_path(text)
+
+
 class Content(Strict):
     """What the body of an answer must have, and must not."""
 
     contains: Texts = Field(default=[], description="texts that must all be in the body")
     not_contains: Texts = Field(default=[], description="texts of which none may be in it")
-    json_: dict[Annotated[str, AfterValidator(check_json_path)], Annotated[Any, Field(json_schema_extra=JSON)]] = Field(
+    json_: dict[Annotated[str, AfterValidator(_expression)], Annotated[Any, Field(json_schema_extra=JSON)]] = Field(
         default={}, description="the value of each JMESPath expression, such as {status: UP}"
     )
 

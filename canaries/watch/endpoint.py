@@ -62,6 +62,9 @@ class WatchedEndpoint(Strict):
     latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
         default=None, description="nine in ten answers must be as fast, or `slow-NAME` warns"
     )
+    max_latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
+        default=None, description="a right answer that takes longer counts as failed; not for DynamoDB"
+    )
     targets: str | None = Field(default=None, description="a target file, whose faults label its alarms `game_day`")
     az: Name | None = Field(default=None, description="its zone")
     service: Name | None = Field(default=None, description="which service it belongs to, if you watch several")
@@ -92,4 +95,5 @@ class WatchedEndpoint(Strict):
         return self.name or self.az or self.address
 
     def endpoint(self, url: str, **fields: Any) -> Endpoint:
+        fields["max_latency_ms"] = 1000 * (self.max_latency or 0.0)
         return Endpoint(self.called, url, zone=self.az or "", service=self.service or "", **fields)

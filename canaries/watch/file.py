@@ -99,7 +99,9 @@ class WatchFile(Strict):
     table: Table = Field(default=TABLE, description="created if it is missing")
     interval: Seconds = Field(default=1.0, ge=0.1, le=600, description="between two rounds of operations")
     window: Seconds = Field(default=300.0, gt=0, le=3600, description="over which availability is counted")
-    timeout: Seconds = Field(default=1.5, ge=0.1, le=60, description="to connect, and again to answer")
+    timeout: Seconds = Field(
+        default=1.5, ge=0.1, le=60, description="to connect, and again to answer; a whole probe may take twice as long"
+    )
     fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="reconnect every this many rounds; 0: never")
     sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX)
     maintenance: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these spend no budget")
@@ -144,18 +146,19 @@ def _each_once(names: Iterable[str]) -> None:
             raise ValueError(f"two are called '{name}': give each a name of its own")
 
 
+_NOT_A_NAME: Final = "is not a valid name: letters, digits, dots, colons and dashes"
 KIND: Final = DocumentKind(
     name="watch file",
     model=WatchFile,
     about="a watch file is a mapping with 'version' and 'endpoints'",
     hints={
-        **dict.fromkeys(
-            ("name", "az", "service", "region"), "is not a valid name: letters, digits, dots, colons and dashes"
-        ),
+        **dict.fromkeys(("az", "service", "region", "job"), _NOT_A_NAME),
+        "name": f"{_NOT_A_NAME}; a 'title' may have any",
         "table": "is not a valid table name: 3 to 255 letters, digits, '.', '-' and '_'",
     },
     elsewhere={
         "endpoints.zone": "write 'az'",
+        "endpoints.conditions": "write 'expect', beside 'http'",
         **{
             f"endpoints.{name}": "it belongs in 'expect'"
             for name in ("status", "certificate", "contains", "not-contains", "json")
@@ -187,6 +190,8 @@ def load(name: str, environment: Mapping[str, str] = os.environ) -> WatchFile:
         raise DocumentError(source.name_of(path), problems)
     file.variables.update(variables.used)
     document.warn_of_units(_UNITS_MEANT)
+    for place, names in document.unset.items():
+        document.warn(place, f"{names[0]} is not set in the environment, so '${{{names[0]}}}' is used as it is written")
     for field, periods in (("maintenance", file.maintenance), ("silences", file.silences)):
         for index, period in enumerate(periods):
             for key, doubt in period.doubts():

@@ -73,11 +73,7 @@ WITHOUT_A_FLOOR = ("cold-router-fleet", "region-power-off", "rising-load")
 """On real nodes they may serve nothing for seconds, so a continuous probe that they pass could never fail."""
 UNJUDGED = r".* requests failed during the faults; no probe judged that\."
 STALLED = r"The slowest request took .*"
-RESERVED = {
-    **dict.fromkeys(WITHOUT_A_FLOOR, UNJUDGED),
-    # All users of a zone wait for answers at once.
-    **dict.fromkeys(("bank-under-partition", "one-way-cut", "two-zone-blackout"), STALLED),
-}
+RESERVED = dict.fromkeys(WITHOUT_A_FLOOR, UNJUDGED)
 EXCUSED = {"identity-and-keys-dark": "other-fault", "log-replica-heal": "earlier-fault", "region-dark": "clock-skew"}
 """Their faults overlap, or their writes conflict, on purpose."""
 

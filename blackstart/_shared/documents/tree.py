@@ -60,6 +60,8 @@ class Document:
     """Objections to a file that can be used all the same."""
     durations: dict[Path, str] = field(default_factory=dict)
     """Each duration as it is written: YAML makes 90 of ``1:30``."""
+    unset: dict[Path, list[str]] = field(default_factory=dict)
+    """The variables without a value that free text has kept as they are written."""
     lost: set[Path] = field(default_factory=set)
     """Places whose value could not be read; what else is said of them would only follow from that."""
     aliased: set[Path] = field(default_factory=set)
@@ -244,7 +246,7 @@ class _Reader:
             return self.lose(path, f"the tag {tag.replace(_TAG, '!!')} is not understood: only plain values are")
         if self.variables is not None and "${" in text:
             try:
-                text, tag = self.expanded(self.variables, text, shapes), _TAG + "str"
+                text, tag = self.expanded(self.variables, text, path, shapes), _TAG + "str"
             except MissingVariable as missing:
                 if isinstance(missing, UnclosedVariable) and is_secret(path):
                     return self.lose(path, "a '${' has no '}': write ${NAME} for a variable, or $${ for the text")
@@ -272,10 +274,12 @@ class _Reader:
                 return text
         return spelled(text, shapes)
 
-    def expanded(self, variables: Variables, text: str, shapes: Sequence[Shape]) -> str:
+    def expanded(self, variables: Variables, text: str, path: Path, shapes: Sequence[Shape]) -> str:
         if variables.deferred and kinds(shapes).isdisjoint({"integer", "number"}):
             variables.expand(text)  # a missing one is still an error now
             return text
+        if is_prose(shapes) and (names := variables.unset_in(text)):
+            self.document.unset[path] = names
         return variables.expand(text, prose=is_prose(shapes))
 
     def lose(self, path: Path, why: str) -> None:

@@ -50,6 +50,11 @@ class Variables:
         """Substitute the variables in ``text``. Raises :class:`MissingVariable`, unless ``prose`` is set."""
         return _USE.sub(self._value_or_name if prose else self._value, text)
 
+    def unset_in(self, text: str) -> list[str]:
+        """The variables in ``text`` that have neither a value nor a default."""
+        names = [name for name, has_default, _, closed in _USE.findall(text) if closed and not has_default]
+        return [name for name in names if name not in self.given and name not in self.environment]
+
     def _value_or_name(self, use: re.Match[str]) -> str:
         try:
             return self._value(use)

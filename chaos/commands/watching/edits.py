@@ -105,6 +105,8 @@ class Edits:
             watch.refuse_edit("watch file", _reason(error))
             return
         difference = _difference(_names(before.wanted), _names(edition.wanted), "endpoint")
+        if changed := _changed(before.wanted, edition.wanted):
+            difference += f"; {shortened(changed)} changed"
         watch.note(f"the watch file is reloaded: {difference}")
         for name, what in sorted(edition.writers.writes.items() - before.writers.writes.items()):
             watch.note(f"endpoint {name} gets {what}")
@@ -212,6 +214,12 @@ def _fixed_parts(wanted: WatchRequest) -> dict[str, object]:
 
 def _names(wanted: WatchRequest) -> set[str]:
     return {endpoint.az for endpoint in wanted.endpoints}
+
+
+def _changed(before: WatchRequest, after: WatchRequest) -> list[str]:
+    """The services that are probed in another way now."""
+    old = {service.name: service for service in before.services}
+    return [service.name for service in after.services if old.get(service.name, service) != service]
 
 
 def _difference(old: set[str], new: set[str], noun: str) -> str:

@@ -152,7 +152,7 @@ def _entry(argument: str) -> WatchedEndpoint | None:
         problem = error.errors()[0]
         message = str(problem["msg"]).removeprefix("Value error, ")
         if problem["loc"][-1:] == ("name",):
-            message = f"{problem['input']!r} {KIND.hints['name']}"
+            message = f"{problem['input']!r} {KIND.hints['az']}"
         raise InputError(f"--endpoint: {message}") from None
     except ValueError as error:
         raise InputError(f"--endpoint: {error}") from None

@@ -57,6 +57,8 @@ def test_ranges_of_status(tmp_path, written, good, bad):
     [
         ({"expect": {"body": "(" * 3000 + ")" * 3000}}, "nested too deeply"),
         ({"expect": {"status": "399-200"}}, "lower status first"),
+        ({"expect": {"status": "<500"}}, "a range such as 2xx"),
+        ({"expect": {"json": {"[BODY].a": 1}}}, "leave out"),
         ({"expect": {"json": {"a[": 1}}}, "not a JMESPath"),
         ({"expect": {"contain": "a"}}, "did you mean 'contains'"),
         ({"method": "HEAD", "expect": {"not-contains": "a"}}, "has no body"),
@@ -67,6 +69,18 @@ def test_ranges_of_status(tmp_path, written, good, bad):
 def test_mistakes_are_refused(tmp_path, fields, said):
     with pytest.raises(DocumentError, match=said):
         wanted_of(tmp_path, {"http": "http://127.0.0.1:1", **fields})
+
+
+@pytest.mark.parametrize(("limit", "error"), [("1m", None), ("0.001ms", "an answer after more than 0.001 ms")])
+def test_an_answer_that_is_too_slow_fails(tmp_path, limit, error):
+    with answering(lambda request: (200, "")) as url:
+        assert Probing(wanted_of(tmp_path, {"http": url, "max-latency": limit})).probe().error == error
+
+
+def test_a_header_with_a_variable_that_is_not_set_gets_a_warning(tmp_path):
+    headers = {"A": "Bearer ${NOT_SET_ANYWHERE}", "B": "$${NOR_THIS} ${NOR_THAT:-default} ${PATH}"}
+    (warning,) = wanted_of(tmp_path, {"http": "http://127.0.0.1:1", "headers": headers}).watchlist.warnings
+    assert "headers.A: NOT_SET_ANYWHERE is not set" in warning
 
 
 def test_a_slow_search_is_given_up(tmp_path, monkeypatch):

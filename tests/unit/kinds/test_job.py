@@ -69,7 +69,10 @@ def test_a_job_that_never_reports_fires_and_its_first_success_clears(monitor):
     assert "has not reported within" in monitor.at("3 03:31")
 
 
-@pytest.mark.parametrize(("path", "state"), [("/0", "ok"), ("/fail", "reported a failure"), ("/3", "exit code 3")])
+@pytest.mark.parametrize(
+    ("path", "state"),
+    [("/0", "ok"), ("/fail", "a failure"), ("?a=1&success=false", "a failure"), ("/3", "exit code 3")],
+)
 def test_a_failure_lasts_until_a_success(monitor, path, state):
     monitor.start("1 12:00")
     assert monitor.call(path, method="POST", body=b"x" * 500_000) == 200
@@ -145,6 +148,7 @@ def test_a_port_that_is_taken_is_an_outage_until_it_is_free(monitor):
         ([{"schedule": "every night"}], "not a cron schedule"),
         ([{"schedule": "0 0 30 2 *"}], "not a cron schedule"),
         ([{"period": "1d", "secret": "short"}], "16 letters"),
+        ([{"period": "1d", "secret": "${NOT_SET_ANYWHERE}"}], "NOT_SET_ANYWHERE has no value"),
         ([{"schedule": "@daily"}, {"job": "other", "period": "1d"}], "the same 'secret'"),
     ],
 )

@@ -41,7 +41,7 @@ from chaos.commands.watching.metrics import ListenOption, MetricsOption, listeni
 from chaos.commands.watching.notify import NotifyOption, tell_receivers, warn
 from chaos.commands.watching.request import WatchRequest, wanted_by
 from chaos.commands.watching.restart_command import command_of
-from chaos.commands.watching.rules import RulesOption, rules_of
+from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
 from chaos.commands.watching.silence import ForOption, ReasonOption, SilenceOption, silence_by_hand
 from chaos.commands.watching.trial import TestOption, try_everything
 from chaos.machines.claims import Use
@@ -149,18 +149,13 @@ def canaries(
     if cluster is not None and wanted.endpoints:
         raise InputError(f"give --cluster or {'--endpoint' if endpoint else 'endpoints in the watch file'}, not both")
     if print_policy:
-        policy = least_policy(wanted.databases, wanted.table, wanted.probing.operations, keep_table=keep_table)
-        print(json.dumps(policy, indent=2))
+        show_policy(wanted, keep_table=keep_table)
         return
     if delete_writes:
         all_writers(wanted, out=out).delete_all()
         return
     if test:
-        monitor = None
-        if wanted.endpoints:
-            tried = continued(at_endpoints(wanted, keep_table), out)
-            edits = Edits(wanted, tried, rules_of(rules, threshold), reloader, read, partial(all_writers, out=out))
-            monitor = edits.current, tried
+        monitor = as_if_started(wanted, rules_of(rules, threshold), out) if wanted.endpoints else None
         raise typer.Exit(try_everything(notify, monitor, may_write=allow_writes, as_json=as_json))
     notify_edits = NotifyEdits(notify)
     receivers = None if notify is None else load(notify)[0]
@@ -175,6 +170,18 @@ def canaries(
     again = command_of(context, None if wanted.endpoints else watched.id)
     reporting = Reporting(out, receivers, notify_edits, listening(metrics, listen), as_json)
     watch_until(seconds, Edits(wanted, watched, written, reloader, read, writers_of), reporting, again)
+
+
+def show_policy(wanted: WatchRequest, *, keep_table: bool) -> None:
+    policy = least_policy(wanted.databases, wanted.table, wanted.probing.operations, keep_table=keep_table)
+    print(json.dumps(policy, indent=2))
+
+
+def as_if_started(wanted: WatchRequest, written: LocatedRules | None, out: Path) -> tuple[Edition, MonitorTarget]:
+    """What the monitor would watch, and by which rules. Nothing is sent or stored."""
+    watched = continued(at_endpoints(wanted, keep_table=False), out)
+    edits = Edits(wanted, watched, written, Reloader(None), lambda: wanted, partial(all_writers, out=out))
+    return edits.current, watched
 
 
 def all_writers(wanted: WatchRequest, *, out: Path) -> Writers:

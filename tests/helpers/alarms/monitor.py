@@ -54,7 +54,7 @@ class Monitor:
             (self.home / "rules.yaml").write_text(json.dumps({"version": 1, **rules}))
         read = partial(wanted_by, str(self.file), (), None, {})
         wanted, written = read(), rules_of(rules and str(self.home / "rules.yaml"), None)
-        watched = continued(at_endpoints(wanted, False, False), self.out)
+        watched = continued(at_endpoints(wanted, keep_table=False), self.out)
         writers_of = partial(allowed_writers, out=self.out, allowed=False)
         self.edits = Edits(wanted, watched, written, Reloader(str(self.file)), read, writers_of)
         self.run = CanaryRun(watched, self.out)

@@ -159,12 +159,12 @@ def test_only_endpoints_on_aws_have_credentials_searched_for(
     monkeypatch.setattr("loadgen.dynamodb.aws_credentials._session", lambda: session)
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE"):
         monkeypatch.delenv(name, raising=False)
-    watched = command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), False, True)
+    watched = command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), keep_table=False)
     assert (watched.credentials.access_key, searches) == ("throwaway", [])
     assert "throw-away keys are used" in capsys.readouterr().err
     monkeypatch.setattr(command, "is_paid", lambda endpoint: True)
     with pytest.raises(InputError, match="no AWS credentials were found"):
-        command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), False, True)
+        command.at_endpoints(command.wanted_by(None, ["a=http://127.0.0.1:1"], None, {}), keep_table=False)
     assert searches == ["all"]
 
 

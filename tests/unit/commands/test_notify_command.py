@@ -60,6 +60,7 @@ def test_wrong_use_is_said_before_a_cluster_is_looked_for(
 
 def canaries_run(out: Path) -> CanaryRun:
     watched: Any = SimpleNamespace(id="c1", name="cluster c1", each="zone", plan=Plan(playbook="canaries"))
+    watched.label = watched.name
     return CanaryRun(watched, out)
 
 

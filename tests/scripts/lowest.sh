@@ -22,4 +22,5 @@ bin="$home/lowest/bin"
 # The signatures' test compares with botocore, which is not ours to bound.
 "$bin/python" -m pytest -q -p no:cacheprovider --ignore tests/unit/wire/test_sigv4.py \
   tests/unit/store/test_btree.py tests/unit/store/test_objects.py tests/unit/wire tests/unit/runtime/test_engines.py \
-  tests/unit/runtime/test_topology.py tests/unit/web/test_exchange.py
+  tests/unit/runtime/test_topology.py tests/unit/web/test_exchange.py tests/unit/kinds/test_{dns,http}.py \
+  tests/unit/watching/test_maintenance.py

@@ -120,6 +120,9 @@ def test_no_page_message_or_file_has_a_secret(tmp_path):
             {"name": "hook", "webhook": receiver.url},
             {"name": "chat", "webhook": receiver.url, "format": "slack", "gather": 0},
             {"name": "refusing", "webhook": "${URL}", "headers": {"X-Key": "${KEY}"}},
+            {"name": "alertmanager", "alertmanager": "${URL_PATH}"},
+            {"name": "grafana", "grafana": "${URL_PATH}", "headers": {"Authorization": "Bearer ${KEY}"}},
+            {"name": "apprise", "apprise": url.replace("http://", "json://me:${KEY}@") + "/${KEY}", "gather": 0},
             {"name": "command", "command": ["sh", "-c", "echo $0; exit 1", "${KEY}"]},
         ]
         file, port = watch_file(url), reserved_port()

@@ -244,7 +244,7 @@ STEPS = {
         Step("audit-shop", 25, slow(f"-n 2 {AUDIT}/test_shop.py"), "chaos/audit/planning/series.py"),
         Step(
             "overload",
-            8,
+            13,
             slow(f"{AUDIT}/test_rehearsals.py {AUDIT}/test_stores.py {PLAYBOOKS}", "alone"),
             "chaos/audit/rehearsals/{capacity.py,surge.py} chaos/systems/surges.py playbooks/rising-load.yaml",
         ),

@@ -3,8 +3,8 @@ title: YCSB A and B at rising rates
 description: >
   The rate of YCSB A (one read to a write) and then of YCSB B (nineteen reads to a write) rises until the cluster falls
   behind, over uniform keys with items of 900 bytes, as in the DynamoDB paper. Latency must stay low up to half of that
-  throughput. The clients share this machine with the nodes, so saturation is that of both. The rates suit two cores:
-  on more, raise them in a copy of this playbook.
+  throughput. The clients share this machine with the nodes, so saturation is that of both. The rates double
+  every three seconds, so they suit a slow machine as well as one that is twenty times as fast.
 tags: [capacity, latency, lesson]
 topology: lean
 seed: 175
@@ -13,8 +13,16 @@ steady-state-hypothesis:
   probes:
     - {name: available, query: availability, tolerance: ">= 0.95", mode: edge}
 method:
-  - {name: YCSB A, action: surge, at: 0s, for: 18s, with: {profile: ycsb-a, rate: 7000, ramp: 18s, to-saturation: true}}
-  - {name: YCSB B, action: surge, at: 21s, for: 18s, with: {profile: ycsb-b, rate: 12000, ramp: 18s, to-saturation: true}}
+  - name: YCSB A
+    action: surge
+    at: 0s
+    for: 24s
+    with: {profile: ycsb-a, rate: 48000, ramp: 24s, doubling: 3s, to-saturation: true}
+  - name: YCSB B
+    action: surge
+    at: 28s
+    for: 24s
+    with: {profile: ycsb-b, rate: 64000, ramp: 24s, doubling: 3s, to-saturation: true}
 expect:
   data: {lost: 0}
   alarms: []

@@ -6,6 +6,7 @@ proportion to their rates at that moment, which for Poisson arrivals is the same
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
@@ -44,6 +45,23 @@ class Surge(NamedTuple):
         lasted = max(0.0, min(t, self.end_s) - self.start_s)
         growing = min(lasted, self.ramp_s)
         return self.rate * (lasted - growing + (growing * growing / (2 * self.ramp_s) if growing else 0.0))
+
+
+def doubling(surge: Surge, every_s: float) -> list[Surge]:
+    """Even ramps of one name, whose sum doubles every ``every_s`` until it has the surge's rate at the ramp's end.
+
+    Such a rise spends as long at low rates as at high ones, so it finds the limit of a slow machine and of a fast one.
+    """
+    ramps = []
+    full_s = surge.start_s + surge.ramp_s
+    begin_s, rate, slope = surge.start_s, 0.0, 0.0
+    for left in reversed(range(max(1, math.floor(surge.ramp_s / every_s + 1e-9)))):
+        next_s, next_rate = full_s - left * every_s, surge.rate / 2**left
+        next_slope = (next_rate - rate) / (next_s - begin_s)
+        ramp_s = full_s - begin_s
+        ramps.append(surge._replace(start_s=begin_s, ramp_s=ramp_s, rate=(next_slope - slope) * ramp_s))
+        begin_s, rate, slope = next_s, next_rate, next_slope
+    return [ramp for ramp in ramps if ramp.rate > 0]
 
 
 def divided(surges: Sequence[Surge], generators: int) -> tuple[Surge, ...]:

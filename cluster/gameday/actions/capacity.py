@@ -21,7 +21,7 @@ class WithCapacity:
         self, faults: Faults, watch: Watch, load: Load, grow: Callable[[Sequence[str]], None], surges: Sequence[Surge]
     ) -> None:
         self._faults, self._watch, self._load, self._grow = faults, watch, load, grow
-        self._surges = {surge.name: surge for surge in surges}
+        self._surges = surges
         self._to_come: list[str] = []
 
     def preflight(self, kind: str, spec: Spec) -> None:
@@ -33,7 +33,8 @@ class WithCapacity:
 
     def prepare(self, kind: str, fault_id: str, spec: Spec) -> Injection:
         if kind == SURGE:
-            return Surging(self._load, self._surges[spec.name], to_saturation=spec.options["to_saturation"])
+            parts = [surge for surge in self._surges if surge.name == spec.name]
+            return Surging(self._load, parts, to_saturation=spec.options["to_saturation"])
         if kind == GROW:
             return Growing(self._grow, self._watch, spec)
         return self._faults.prepare(kind, fault_id, spec)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from math import sqrt
 
 from blackstart.change import Effect
@@ -15,15 +16,16 @@ SENT_SHARE_MIN = 0.8
 
 
 class Surging:
-    """The action for a surge in the load's request rate, run and verified like a fault."""
+    """The action for a surge in the load's request rate, run and verified like a fault. It is the sum of its ``parts``."""
 
     damage = ()
     no_path = ()
 
-    def __init__(self, load: Load, surge: Surge, *, to_saturation: bool = False) -> None:
+    def __init__(self, load: Load, parts: Sequence[Surge], *, to_saturation: bool = False) -> None:
         self._to_saturation = to_saturation
         self._load = load
-        self._surge = surge
+        self._parts = parts
+        self._surge = parts[0]._replace(rate=sum(part.rate for part in parts))
 
     def inject(self) -> str:
         it = self._surge
@@ -39,10 +41,13 @@ class Surging:
         # Zones report a second after it ends, and not all at the same moment.
         seconds = Counter(line["second"] for line in lines)
         zones = max(seconds.values(), default=1)
-        planned = sum(it.operations_until(at + 1) - it.operations_until(at) for at in seconds.elements()) / zones
+        planned = sum(self._due_in(second) for second in seconds.elements()) / zones
         said = f"{sent} operations were sent to {it.table}, of about {planned:.0f} planned"
         if sent and self._to_saturation:  # the check 'latency' judges where the cluster fell behind
             return Effect("confirmed", said)
         if sent and sent >= SENT_SHARE_MIN * planned - 3 * sqrt(planned):
             return Effect("confirmed", said)
         return Effect("mismatch", f"{said}: give the load more users")
+
+    def _due_in(self, second: int) -> float:
+        return sum(part.operations_until(second + 1) - part.operations_until(second) for part in self._parts)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from pydantic import Field, field_validator
 
@@ -11,9 +11,9 @@ from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef
 from chaos.actions import Planned
-from chaos.faults.fields import TABLE, TableName
+from chaos.faults.fields import TABLE, Duration, TableName
 from chaos.playbook import rehearsals
-from loadgen.dynamodb.surges import EVERYWHERE, Surge, is_within
+from loadgen.dynamodb.surges import EVERYWHERE, Surge, doubling, is_within
 from loadgen.profiles import PROFILES
 
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from chaos.playbook.model import LoadSpec, Playbook
 
 
+DOUBLINGS_MAX = 16
 SURGE_PROFILES: list[Any] = sorted(name for name, profile in PROFILES.items() if not profile.workload)
 
 
@@ -39,6 +40,9 @@ class SurgeOptions(rehearsals.SurgeOptions):
     )
     distribution: Literal["uniform", "zipfian", "hot"] = Field(
         default="uniform", description="of its keys; hot: nine in ten operations on one key in a hundred"
+    )
+    doubling: Annotated[Duration, Field(gt=0)] | None = Field(
+        default=None, description="during the ramp, the rate doubles in each such time, and does not rise evenly"
     )
     to_saturation: bool = Field(
         default=False, description="the ramp is meant to outgrow the cluster; needs verify.lesson: latency"
@@ -79,19 +83,18 @@ def surges_of(playbook: Playbook) -> list[Surge]:
             options, start_s = action.with_, before_s + action.at
             name, span = action.name or f"surge {number}", _span(action, playbook.load)
             end_s = start_s + action.for_
-            found.append(
-                Surge(
-                    name,
-                    options.table,
-                    options.profile,
-                    options.distribution,
-                    options.rate,
-                    start_s,
-                    end_s,
-                    options.ramp,
-                    span,
-                )
+            surge = Surge(
+                name,
+                options.table,
+                options.profile,
+                options.distribution,
+                options.rate,
+                start_s,
+                end_s,
+                options.ramp,
+                span,
             )
+            found += doubling(surge, options.doubling) if options.doubling else [surge]
     return found
 
 
@@ -112,6 +115,8 @@ def surge_problems(playbook: Playbook, document: Document) -> Iterator[str]:
         names.add(action.name)
         if options.to_saturation and (playbook.verify.lesson != "latency" or not options.ramp):
             yield f"{document.where((*place, 'to-saturation'))}: needs a ramp, and verify: {{lesson: latency}}"
+        if options.doubling and not 1 < options.ramp / options.doubling <= DOUBLINGS_MAX:
+            yield f"{document.where((*place, 'doubling'))}: needs a ramp that is up to {DOUBLINGS_MAX} times as long"
         if options.table not in load.tables:
             yield f"{document.where((*place, 'table'))}: {_no_table(options.table, load)}"
         elif (options.partition or 0) > (partitions := load.tables[options.table].partitions):

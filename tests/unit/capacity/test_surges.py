@@ -17,7 +17,7 @@ from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.reports import throttling
 from loadgen.arrivals import arrival_times
 from loadgen.dynamodb.plan import OperationStream
-from loadgen.dynamodb.surges import Mix, Surge, shape_of
+from loadgen.dynamodb.surges import Mix, Surge, doubling, shape_of
 from loadgen.profiles import profile_named
 from reports.checkers.evidence import History
 from tests.helpers.report_synth import operation
@@ -41,11 +41,18 @@ def test_a_surge_keeps_to_its_time_its_rate_and_its_partition() -> None:
     assert len({each.value for _, each in sent}) == len(sent)
 
 
+@pytest.mark.parametrize("ramp_s", [18, 20])
+def test_a_ramp_that_doubles_spends_as_long_at_low_rates_as_at_high_ones(ramp_s: int) -> None:
+    shape = shape_of(0, doubling(Surge("a", "load", "puts", "uniform", 6400, 20 - ramp_s, 22, ramp_s), 3))
+    rates = [shape.rate_at(t) for t in (20 - ramp_s, 5, 8, 17, 20, 21, 22)]
+    assert rates == pytest.approx([0, 200, 400, 3200, 6400, 6400, 0])
+
+
 @pytest.mark.parametrize(("sent", "effect"), [(160, "confirmed"), (80, "mismatch"), (0, "mismatch")])
 def test_a_surge_that_was_not_sent_is_not_confirmed(sent: int, effect: str) -> None:
     load = SimpleNamespace(recent=lambda _: [{"second": at, "surges": {"sale": sent}} for at in range(5, 15)])
-    assert Surging(load, SALE).heal().state == effect
-    assert Surging(load, SALE, to_saturation=True).heal().state == ("confirmed" if sent else "mismatch")
+    assert Surging(load, [SALE]).heal().state == effect
+    assert Surging(load, [SALE], to_saturation=True).heal().state == ("confirmed" if sent else "mismatch")
 
 
 @pytest.mark.parametrize(
@@ -56,6 +63,7 @@ def test_a_surge_that_was_not_sent_is_not_confirmed(sent: int, effect: str) -> N
         (SURGE % ", partition: 1" + "load: {keys: 1, partitions: 64}", "none of the load's keys"),
         (SURGE % ", ramp: 6s", "as long as its ramp"),
         (SURGE % ", ramp: 3s, to-saturation: true", "lesson: latency"),
+        (SURGE % ", doubling: 1s", "needs a ramp"),
         (SURGE % ", profile: bank", "no profile 'bank'"),
         (SURGE % "" + "expect: {throttled: [{from: 1s}]}", "checks nothing"),
         (SURGE % "" + "expect: {throttled: [{from: 1m, at-most: 0}]}", "has ended by then"),

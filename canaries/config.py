@@ -23,6 +23,7 @@ CANARY = "here"
 """The zone of a single canary that runs on the controller's machine."""
 ENDPOINT_NAME = r"[A-Za-z0-9\[][A-Za-z0-9._:\[\]-]{0,62}"
 FRESH_EVERY = 10
+INTERVAL_MAX_S = 86400
 OWNER = ".owner"
 """Owner file of a directory: canaries exit if it names another owner. Its mtime is the controller's heartbeat."""
 UNRECORDED = ".unrecorded"
@@ -130,7 +131,7 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         rules = [
             (not self.endpoints, "endpoints: at least one is needed"),
             (not self.name, "name: must not be empty"),
-            (not 0.05 <= self.interval_s <= 3600, "interval_s: 0.05 to 3600"),
+            (not 0.05 <= self.interval_s <= INTERVAL_MAX_S, f"interval_s: 0.05 to {INTERVAL_MAX_S}"),
             (not 0.05 <= self.timeout_s <= 60, "timeout_s: 0.05 to 60"),
             (self.offset < 0, "offset: 0 or more"),
             (self.keep_bytes < 0, "keep_bytes: 0 or more"),

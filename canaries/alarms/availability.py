@@ -82,6 +82,8 @@ class Window:
     canaries: set[str] = field(default_factory=set)
     operations: set[str] = field(default_factory=set)
     """With these two, one zone's counts are found without a search through thousands."""
+    failing: tuple[float, float] | None = None
+    """The part of the window in which requests failed, if that is known."""
 
     def __post_init__(self) -> None:
         self.canaries.update(canary for canary, _ in self.counts)

@@ -10,10 +10,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, Protocol
 
 from canaries.alarms.availability import Window
 from canaries.alarms.stretch import EPSILON_S, Stretch
+from canaries.sources.counts import Selection
 
 REGIONAL: Final = "cfa-availability"
 ZONE: Final = "zone"
@@ -58,6 +59,8 @@ class Rule:
     """The name in the rules file, where one rule makes several alarms."""
     within_ms: float | None = None
     """Only an answer that takes no longer is good."""
+    selection: Selection | None = None
+    """The customers' requests that it judges in the place of the canaries' probes."""
 
     def heeded(self, window: Window) -> Window:
         """Filter a window's probe counts to this alarm rule's zones, operations and limit of latency."""
@@ -143,6 +146,9 @@ class AlarmChange(NamedTuple):
     shares: tuple[float | None, ...]
     why: str = ""
     """The reason, if it was not a window."""
+    began_s: float | None = None
+    ended_s: float | None = None
+    """When its incident began and ended, as far as the alarm knows that."""
 
     @property
     def name(self) -> str:
@@ -170,8 +176,17 @@ def refusal_rules(zones: Iterable[str], threshold: float) -> tuple[Rule, ...]:
     )
 
 
-def alarms_for(rules: Iterable[Rule], earlier: Iterable[Alarm] = ()) -> tuple[Alarm, ...]:
-    """Create an alarm for each rule, in order; a composite rule must come after its members.
+class Member(Protocol):
+    """What a composite alarm counts."""
+
+    @property
+    def firing(self) -> bool: ...
+
+
+def alarms_for(
+    rules: Iterable[Rule], earlier: Iterable[Alarm] = (), members: Mapping[str, Member] | None = None
+) -> tuple[Alarm, ...]:
+    """Create an alarm for each rule, in order. A composite's members come before it, or are among ``members``.
 
     An ``earlier`` alarm goes on if its rule is the same.
     """
@@ -179,7 +194,8 @@ def alarms_for(rules: Iterable[Rule], earlier: Iterable[Alarm] = ()) -> tuple[Al
     alarms: dict[str, Alarm] = {}
     for rule in rules:
         if isinstance(rule, Composite):
-            alarms[rule.name] = CompositeAlarm(rule, [alarms[name] for name in rule.members])
+            known: Mapping[str, Member] = {**(members or {}), **alarms}
+            alarms[rule.name] = CompositeAlarm(rule, [known[name] for name in rule.members])
         elif rule.name in kept and kept[rule.name].rule == rule:
             alarms[rule.name] = kept[rule.name]
         else:
@@ -198,6 +214,15 @@ class Alarm:
         self._fine = Tally(max(rule.of, rule.clear_windows))
         self._since_s: float | None = None
         """When the firing condition began to hold."""
+        self._bad: deque[tuple[float, float] | None] = deque(maxlen=rule.of)
+        """When requests failed in each of the recent windows that was bad."""
+        self._began_s: float | None = None
+        self._ended_s: float | None = None
+
+    @property
+    def is_calm(self) -> bool:
+        """Whether it is off, and none of its recent windows was bad."""
+        return not self.firing and not self._low.count
 
     @property
     def shares(self) -> Sequence[float | None]:
@@ -209,9 +234,14 @@ class Alarm:
         seen = self._see(window)
         self._low.add(seen.bad)
         self._fine.add(seen.good)
+        failing = window.failing or (window.begin_s, window.end_s)
+        self._bad.append(failing if seen.bad else None)
+        if seen.bad:
+            self._ended_s = failing[1]
         low = self._low.count >= self.rule.windows
         if low and self._since_s is None:
             self._since_s = window.end_s
+            self._began_s = next(filter(None, self._bad))[0]
         elif not low and seen.known:
             self._since_s = None
         if not self.firing and low and window.end_s - (self._since_s or 0.0) >= self.rule.for_s - EPSILON_S:
@@ -238,7 +268,8 @@ class Alarm:
 
     def _change(self, state: State, window: Window) -> AlarmChange:
         self.firing = state == "fired"
-        return AlarmChange(self.rule, state, window.end_s, tuple(self.shares))
+        change = AlarmChange(self.rule, state, window.end_s, tuple(self.shares))
+        return change._replace(began_s=self._began_s) if self.firing else change._replace(ended_s=self._ended_s)
 
 
 class BurnAlarm(Alarm):
@@ -276,7 +307,7 @@ class BurnAlarm(Alarm):
 class CompositeAlarm(Alarm):
     """An alarm that fires when enough of its member alarms do. The members must evaluate each window first."""
 
-    def __init__(self, rule: Composite, members: Sequence[Alarm]) -> None:
+    def __init__(self, rule: Composite, members: Sequence[Member]) -> None:
         super().__init__(rule)
         self._members = members
         self._count = rule.count

@@ -18,7 +18,7 @@ from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
 from canaries.sources.readers import Readers, Source
 from canaries.sources.store import FILE, Store
-from canaries.watch.file import SecondSource
+from canaries.watch.source import SecondSource
 
 CLOSE_S: Final = 3.0
 COUNT_BYTES: Final = 300

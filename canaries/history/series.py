@@ -78,8 +78,12 @@ class Database:
 
     def _open(self) -> sqlite3.Connection:
         db = open_to_write(self.path)
+        self._migrate(db)
         db.executescript(self._schema)
         return db
+
+    def _migrate(self, db: sqlite3.Connection) -> None:
+        """Bring the tables of an earlier release up to date, if the file has any."""
 
     def _transaction(self) -> sqlite3.Connection:
         self._db.execute("BEGIN")
@@ -232,6 +236,11 @@ def keep_newest(db: sqlite3.Connection, table: str, windows: int) -> None:
     # Not as a subquery: there, some versions of SQLite answer with the last row that OFFSET skipped.
     newest_to_go = db.execute(f"SELECT DISTINCT end FROM {table} ORDER BY end DESC LIMIT 1 OFFSET ?", (windows,))
     db.executemany(f"DELETE FROM {table} WHERE end <= ?", newest_to_go.fetchall())
+
+
+def columns_of(db: sqlite3.Connection, table: str) -> list[str]:
+    """The names of a table's columns; none if it does not exist."""
+    return [name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", [table])]
 
 
 def select(path: Path, query: str, *values: float | str) -> list[Any]:

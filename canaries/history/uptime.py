@@ -33,8 +33,9 @@ WHERE at <= :end AND end = at AND canary = :canary AND zone IN (SELECT value FRO
 """
 
 
-def _attach(db: sqlite3.Connection, series: Path) -> None:
-    db.execute("ATTACH ? AS series", [f"{series.resolve().as_uri()}?mode=ro"])
+def attach(db: sqlite3.Connection, path: Path, name: str = "series") -> None:
+    """Let a scratch database read a file under this name."""
+    db.execute(f"ATTACH ? AS {name}", [f"{path.resolve().as_uri()}?mode=ro"])
 
 
 def scratch_database() -> closing[sqlite3.Connection]:
@@ -43,7 +44,7 @@ def scratch_database() -> closing[sqlite3.Connection]:
 
 def copy_endpoint(series: Path, name: str, now: float, scratch: sqlite3.Connection) -> None:
     """Fill a scratch database with one endpoint's tables ``fine`` and ``coarse``. Raises :class:`sqlite3.Error`."""
-    _attach(scratch, series)
+    attach(scratch, series)
     values = {"begin": now - KEPT_S, "end": block_of(now), "canary": CANARY, "names": json.dumps([name])}
     for table in ("fine", "coarse"):
         scratch.execute(f"CREATE TABLE main.{table} AS {_ROWS.format(table=table, columns='stored.*')}", values)
@@ -72,7 +73,7 @@ class DailyUptime:
         if until < self._settled_until:  # the clock was set back
             known = set()
         with scratch_database() as db:
-            _attach(db, self._series)
+            attach(db, self._series)
             settled = self._read(db, names - known, oldest, until)
             settled |= self._read(db, known, max(oldest, self._settled_until), until)
             self._recent = self._read(db, names, until, block_of(now))

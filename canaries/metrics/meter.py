@@ -21,7 +21,7 @@ from canaries.dynamodb.plan import BAD, FAIL, GOOD, OPERATIONS, UNKNOWN
 from canaries.history.phases import phases_of
 from canaries.metrics.budgets import budget_families
 from canaries.metrics.promql import limit_label
-from canaries.sources.counts import RESULTS, SourceReading
+from canaries.sources.counts import RESULTS, Labels, SourceReading
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe
 
@@ -204,9 +204,7 @@ class Meter:
             "gauge",
             "In the last completed window: requests as each source counted them.",
             [
-                MetricSample(
-                    {"source": reading.source, **labels._asdict(), "outcome": result}, getattr(requests, result)
-                )
+                MetricSample({**_labels_of(reading.source, labels), "outcome": result}, getattr(requests, result))
                 for reading in self._readings
                 for labels, requests in reading.counts.items()
                 for result in RESULTS
@@ -251,6 +249,14 @@ class Meter:
             for cell in self._probes:
                 count = timed.cells.get(cell) or Count()
                 yield MetricSample({**_cell(cell), "within": limit_label(limit_ms)}, count.good)
+
+
+def _labels_of(source: str, labels: Labels) -> dict[str, str]:
+    """The labels of a source's series. Only those of requests with a route have that label."""
+    named = {"source": source, **labels._asdict()}
+    if not labels.route:
+        del named["route"]
+    return named
 
 
 def _keep_only(series: dict[Any, Any], position: int, endpoints: Container[str]) -> None:

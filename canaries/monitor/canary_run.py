@@ -84,6 +84,8 @@ class MonitorTarget:
     """What the endpoints' names stand for: ``zone``, or ``endpoint`` if each is a database of its own."""
     state_dir: Path | None = None
     """Where a cluster on this machine records who is using it."""
+    routers: tuple[str, ...] = ()
+    """The URLs of the metrics of a cluster's routers."""
 
     @property
     def label(self) -> str:

@@ -6,9 +6,10 @@ A request with no answer, or a wrong one, is a server error; and a window withou
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
-from typing import Final, Literal, NamedTuple, get_args
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import Any, Final, Literal, NamedTuple, get_args
 
 from reports.rundir.history import THROTTLES
 
@@ -17,7 +18,7 @@ RESULTS: Final[tuple[Result, ...]] = get_args(Result)
 REFUSALS: Final[tuple[Result, ...]] = ("client_error", "throttled")
 CANARIES: Final = "canaries"
 """The source that is always there."""
-LABELS_MAX: Final = 500
+LABELS_MAX: Final = 1000
 """Combinations of labels that one window of a source tells apart."""
 
 
@@ -29,6 +30,12 @@ class Labels(NamedTuple):
     az: str = ""
     endpoint: str = ""
     operation: str = ""
+    route: str = ""
+
+    @property
+    def subject(self) -> str:
+        """What the customers use: the table or the route."""
+        return self.table or self.route
 
 
 OTHERS: Final = Labels(*["others"] * len(Labels._fields))
@@ -54,9 +61,20 @@ class Requests:
 
 
 class Counts(dict[Labels, Requests]):
-    """One data source's request counts in one window, by labels."""
+    """One data source's request counts in one span of time, by labels."""
 
     labels_max: float = LABELS_MAX
+
+    def __init__(self, *counts: Any) -> None:
+        super().__init__(*counts)
+        self.unanswered: float = 0
+        """Of the server errors, the requests that got no answer at all."""
+        self.probes: int | None = None
+        """The canaries' own requests, which were left out; None if this source is not known to see any."""
+        self.earlier: dict[float, Counts] = {}
+        """Requests that were learned of too late for alarms, by the end of their five minutes in Unix seconds."""
+        self.position = ""
+        """Where the source goes on after a restart. It is stored together with the counts."""
 
     def add(self, labels: Labels, result: Result, count: float = 1) -> None:
         """Add requests to the count for their labels, or for :data:`OTHERS` beyond ``labels_max`` label sets."""
@@ -64,6 +82,36 @@ class Counts(dict[Labels, Requests]):
             has_room = labels in self or len(self) < self.labels_max
             requests = self.setdefault(labels if has_room else OTHERS, Requests())
             setattr(requests, result, getattr(requests, result) + count)
+
+    def add_all(self, other: Counts) -> None:
+        """Add the requests of another span."""
+        for labels, requests in other.items():
+            for result in RESULTS:
+                self.add(labels, result, getattr(requests, result))
+        self.unanswered += other.unanswered
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """The requests of a source that a rule or an objective is about, and how they are grouped."""
+
+    source: str
+    only: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """For some labels, the values that count. They may be patterns."""
+    by: tuple[str, ...] = ()
+    """The labels of which each combination of values is judged by itself."""
+
+    def takes(self, labels: Labels) -> bool:
+        return all(is_among(getattr(labels, name), patterns) for name, patterns in self.only.items())
+
+    def group_of(self, labels: Labels) -> dict[str, str]:
+        """The values of the labels in ``by``, without those that are empty."""
+        return {name: value for name in self.by if (value := getattr(labels, name))}
+
+
+def is_among(value: str, patterns: Iterable[str]) -> bool:
+    """Whether a label's value is one of these, or fits one. A route may itself have brackets, as in ``/[id]``."""
+    return any(value == pattern or fnmatchcase(value, pattern) for pattern in patterns)
 
 
 class SourceReading(NamedTuple):
@@ -74,6 +122,8 @@ class SourceReading(NamedTuple):
     window_s: float
     counts: Counts
     problem: str = ""
+    end_s: float = 0.0
+    """The end on the boot clock. A reading that was stored has none."""
 
     @property
     def requests(self) -> Requests:
@@ -93,11 +143,25 @@ class Span(NamedTuple):
 
     def reading(self, source: str, counts: Counts, problem: str = "") -> SourceReading:
         """Build a source's reading for this window from its request counts or its error."""
-        return SourceReading(source, self.end_wall, self.length_s, counts, problem)
+        return SourceReading(source, self.end_wall, self.length_s, counts, problem, self.end_s)
 
 
 class UnreadableSource(Exception):
     """A data source could not be read. The message is worded to follow the source's name, and holds no secret."""
+
+
+class Source:
+    """Counts the requests that something other than the canaries has seen. One thread calls all its methods."""
+
+    def count(self, span: Span) -> Counts:
+        """The requests of the next span of time. Raises :class:`UnreadableSource`."""
+        raise NotImplementedError
+
+    def follow(self) -> None:
+        """Is called every second between two counts, for what may vanish if it is not read in time."""
+
+    def close(self) -> None:
+        """Release what the source holds."""
 
 
 def together(parts: Iterable[Requests]) -> Requests:
@@ -112,3 +176,10 @@ def result_of(outcome: str, status: int, error: str | None) -> Result:
     if outcome == "wrong" or not 400 <= status < 500:
         return "server_error"
     return "throttled" if status == 429 or error in THROTTLES else "client_error"
+
+
+def result_of_status(status: int) -> Result:
+    """Classify an HTTP request by its status, which is 0 without an answer."""
+    if 100 <= status < 400:
+        return "ok"
+    return result_of("fail", status, None)

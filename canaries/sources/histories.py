@@ -13,7 +13,7 @@ from typing import Any, BinaryIO, Final
 import google_crc32c
 import msgspec
 
-from canaries.sources.counts import Counts, Labels, Span, UnreadableSource, result_of
+from canaries.sources.counts import Counts, Labels, Source, Span, UnreadableSource, result_of
 from reports.rundir.history import FRAME_BYTES_MAX, FRAME_HEADER, MAGIC
 
 INVOKE: Final = 0
@@ -21,7 +21,7 @@ COMPLETE: Final = 1
 _decode = msgspec.msgpack.Decoder().decode
 
 
-class Histories:
+class Histories(Source):
     """A data source that counts requests in load histories. ``directory`` holds one run or many, even later ones."""
 
     def __init__(self, directory: Path) -> None:
@@ -77,6 +77,7 @@ class _History:
                 labels = self._unanswered.pop(number, Labels())
                 if ended_ns / 1e9 >= span.begin_s:
                     counts.add(labels, result_of(outcome, status, error))
+                    counts.unanswered += outcome != "ok" and not status
             self._position = file.tell()
 
 

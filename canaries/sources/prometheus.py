@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 
 from canaries.sources.api import DIRECT, Access, Api, plain
-from canaries.sources.counts import RESULTS, Counts, Labels, Result, Span, UnreadableSource
+from canaries.sources.counts import RESULTS, Counts, Labels, Result, Source, Span, UnreadableSource
 
 WINDOW: Final = "$window"
 QUERY: Final = f"increase(blackstart_requests_total[{WINDOW}])"
@@ -30,7 +30,7 @@ class _Answer(msgspec.Struct):
     error: str = ""
 
 
-class Prometheus:
+class Prometheus(Source):
     """A data source that queries Prometheus. ``authorization`` is a file with that header, reread as tokens rotate."""
 
     def __init__(

@@ -10,11 +10,12 @@ from pydantic import AfterValidator, ConfigDict, Field, model_validator
 
 from blackstart._shared.documents.schema import Shape, keyed
 from blackstart.options import Strict
-from canaries.config import ENDPOINT_NAME, Endpoint
+from canaries.config import ENDPOINT_NAME, INTERVAL_MAX_S, Endpoint
 from canaries.notify.file import Seconds
 from canaries.orders import Service
 
 Name = Annotated[str, Field(pattern=f"^{ENDPOINT_NAME}$")]
+Interval = Annotated[Seconds, Field(ge=0.1, le=INTERVAL_MAX_S)]
 OWN_LABELS: Final = ("alertname", "watched", "az", "game_day")
 
 
@@ -28,6 +29,15 @@ def _label_name(text: str) -> str:
 
 def _mark_variant(shape: Shape, model: type[Any]) -> None:
     shape.update(keyed(model.kind))
+
+
+class AlarmSettings(Strict):
+    """When the alarm of an endpoint fires."""
+
+    failures: int | None = Field(default=None, ge=1, le=100, description="so many in a row fire it; by default 3")
+    windows: bool | None = Field(
+        default=None, description="whether a share of failures in two of three windows fires it, too; by default true"
+    )
 
 
 class Resolved(NamedTuple):
@@ -57,7 +67,7 @@ class WatchedEndpoint(Strict):
         default={}, max_length=20, description="of its alarms, by which receivers can choose"
     )
     public: bool = Field(default=False, description="whether the status page shows it; it then needs a title")
-    interval: Annotated[Seconds, Field(ge=0.1, le=600)] | None = Field(default=None, description="overrides the file's")
+    interval: Interval | None = Field(default=None, description="overrides the file's")
     timeout: Annotated[Seconds, Field(ge=0.1, le=60)] | None = Field(default=None, description="overrides the file's")
     latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
         default=None, description="nine in ten answers must be as fast, or `slow-NAME` warns"
@@ -65,6 +75,7 @@ class WatchedEndpoint(Strict):
     max_latency: Annotated[Seconds, Field(gt=0, le=120)] | None = Field(
         default=None, description="a right answer that takes longer counts as failed; not for DynamoDB"
     )
+    alarm: AlarmSettings = Field(default=AlarmSettings(), description="overrides the file's")
     targets: str | None = Field(default=None, description="a target file, whose faults label its alarms `game_day`")
     az: Name | None = Field(default=None, description="its zone")
     service: Name | None = Field(default=None, description="which service it belongs to, if you watch several")

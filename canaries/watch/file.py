@@ -6,26 +6,24 @@ import os
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Annotated, Final, Literal
+from typing import Final, Literal
 
-from pydantic import AfterValidator, Field, PrivateAttr, field_validator, model_validator
+from pydantic import Field, PrivateAttr, field_validator
 
 from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.variables import Variables
-from blackstart._shared.web.tls_settings import TlsSection
 from blackstart.options import Strict
 from canaries.config import FRESH_EVERY, TABLE
 from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.notify.file import Seconds
-from canaries.sources.api import Access, Tenant, UseProxy
 from canaries.sources.counts import CANARIES
-from canaries.sources.prometheus import QUERY, WINDOW
-from canaries.watch.endpoint import Name, WatchedEndpoint
-from canaries.watch.fields import URL_SCHEMA, Table, origin_of
+from canaries.watch.endpoint import AlarmSettings, Interval, WatchedEndpoint
+from canaries.watch.fields import Table
 from canaries.watch.maintenance import PlannedPeriod
 from canaries.watch.registry import AnyEndpoint
+from canaries.watch.source import SecondSource
 from loadgen.journey.templates import without_secrets
 from reports.rundir.probes import DatabaseOp
 
@@ -35,50 +33,6 @@ ENDPOINTS_MAX: Final = 64
 """Of those that canaries write to."""
 PAGES_MAX: Final = 5000
 PERIODS_MAX: Final = 500
-
-
-def _source_url(text: str) -> str:
-    try:
-        origin_of(text)
-    except ValueError:
-        raise ValueError(
-            "write http://HOST:PORT or https://HOST/PATH; a password goes into authorization-file"
-        ) from None
-    return text
-
-
-class SecondSource(Strict):
-    """A source of availability data besides the canaries: what servers or clients measured themselves."""
-
-    name: Name = Field(description="such as servers or clients")
-    prometheus: Annotated[str, AfterValidator(_source_url), URL_SCHEMA] | None = Field(
-        default=None, description="the URL of a Prometheus, without /api/v1"
-    )
-    query: str = Field(default=QUERY, description="PromQL for the requests of one window")
-    authorization_file: str | None = Field(default=None, description="holds the Authorization header: Bearer TOKEN")
-    tenant: Tenant = None
-    tls: TlsSection = None
-    use_proxy: UseProxy = False
-    histories: str | None = Field(default=None, description="the --out of blackstart load, or one of its runs")
-
-    @field_validator("query")
-    @classmethod
-    def is_of_one_window(cls, query: str) -> str:
-        """Validate that the query's range is one window; any other would count requests twice, or never."""
-        if WINDOW not in query:
-            raise ValueError(f"must count the requests of one {WINDOW}, such as {QUERY}")
-        return query
-
-    @model_validator(mode="after")
-    def is_one_thing(self) -> SecondSource:
-        """Validate that the source is either Prometheus or histories, with only the options that apply to it."""
-        if (self.prometheus is None) == (self.histories is None):
-            raise ValueError("a source has either 'prometheus' or 'histories'")
-        if self.prometheus is None and self.model_fields_set & {"query", "authorization_file"}:
-            raise ValueError("only 'prometheus' has a 'query' or an 'authorization-file'")
-        if self.prometheus is None and self.model_fields_set & set(Access._fields):
-            raise ValueError("only 'prometheus' has a 'tenant', 'tls' or 'use-proxy'")
-        return self
 
 
 class StatusSettings(Strict):
@@ -97,13 +51,14 @@ class WatchFile(Strict):
         default=[], min_length=1, description=f"for DynamoDB, of {', '.join(ALL_OPERATIONS)}; all by default"
     )
     table: Table = Field(default=TABLE, description="created if it is missing")
-    interval: Seconds = Field(default=1.0, ge=0.1, le=600, description="between two rounds of operations")
+    interval: Interval = Field(default=1.0, description="between two rounds of operations")
     window: Seconds = Field(default=300.0, gt=0, le=3600, description="over which availability is counted")
     timeout: Seconds = Field(
         default=1.5, ge=0.1, le=60, description="to connect, and again to answer; a whole probe may take twice as long"
     )
     fresh_every: int = Field(default=FRESH_EVERY, ge=0, description="reconnect every this many rounds; 0: never")
-    sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX)
+    alarm: AlarmSettings = Field(default=AlarmSettings(), description="when the alarm of an endpoint fires")
+    sources: list[SecondSource] = Field(default=[], max_length=SOURCES_MAX, description="of customers' requests")
     maintenance: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these spend no budget")
     silences: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these do")
     status_page: StatusSettings | None = None
@@ -172,7 +127,7 @@ _BYTES_MAX: Final = 8 << 20
 _VALUES_MAX: Final = 100 * PAGES_MAX
 _UNITS_MEANT: Final = {
     "certificate": ("d",),
-    **dict.fromkeys(("duration", "grace", "session"), ("m", "h")),
+    **dict.fromkeys(("duration", "grace", "session", "no-traffic"), ("m", "h")),
     **dict.fromkeys(("expires", "period"), ("m", "h", "d")),
 }
 """The fields in which a number without a unit is seldom meant as seconds."""

@@ -19,7 +19,8 @@ from rich.text import Text
 from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
 from canaries.history.series import COARSE_S, block_of
-from canaries.sources.store import COLUMNS, FILE, LabelledRequests, read_breakdown
+from canaries.sources.breakdown import LabelledRequests, read_breakdown
+from canaries.sources.store import COLUMNS, FILE
 from chaos.commands.terminal import results
 from reports.phrases import percent
 
@@ -30,7 +31,7 @@ ShowOption = Annotated[
 ByOption = Annotated[
     str | None,
     typer.Option(
-        help="For --show: service, table, az, endpoint, operation, window; or several with commas.",
+        help="For --show: service, table, route, az, endpoint, operation, window; or several with commas.",
         show_default="endpoint",
     ),
 ]

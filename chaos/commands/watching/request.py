@@ -19,10 +19,11 @@ from canaries.monitor.watchlist import Watchlist
 from canaries.orders import Service
 from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import Resolved, WatchedEndpoint
-from canaries.watch.file import KIND, SecondSource, WatchFile, load
+from canaries.watch.file import KIND, WatchFile, load
 from canaries.watch.maintenance import PlannedPeriod, is_chosen
 from canaries.watch.registry import AnyEndpoint
 from canaries.watch.resolving import catalog_entry, resolved
+from canaries.watch.source import SecondSource
 from chaos.playbook.model import CanarySpec
 
 

@@ -22,7 +22,7 @@ from canaries.rules.objective import Objective
 from canaries.sources.counts import Counts, UnreadableSource
 from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
-from canaries.watch.file import SecondSource
+from canaries.watch.source import SecondSource
 from chaos.playbook.model import AlarmPromise, Expect
 from chaos.playbook.probes import AlarmName
 from reports.alerts import expectations as alert_expectations

@@ -18,7 +18,8 @@ from canaries.history.incidents import read_failures, read_incidents
 from canaries.monitor.silences import set_silence
 from canaries.notify.outbox import NEVER, Digests
 from canaries.notify.store import Store
-from canaries.sources.store import FILE, read_breakdown
+from canaries.sources.breakdown import read_breakdown
+from canaries.sources.store import FILE
 from canaries.watch.maintenance import PlannedPeriod
 from reports.rundir import read_events
 from tests.helpers.alarms.monitor import Monitor, url

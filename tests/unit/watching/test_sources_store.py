@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from canaries.history.series import select
+from canaries.sources.breakdown import read_breakdown
 from canaries.sources.counts import LABELS_MAX, OTHERS, Counts, Labels, Requests, SourceReading, result_of, together
-from canaries.sources.store import FILE, Store, read_breakdown, read_newest
+from canaries.sources.store import FILE, Store, read_newest
 
-GOOD, BAD = Labels(*"aaaaa"), Labels(*"bbbbb")
+GOOD, BAD = Labels(*"aaaaaa"), Labels(*"bbbbbb")
 
 
 @pytest.fixture

@@ -25,8 +25,9 @@ from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.loop import CanaryWatch
 from canaries.notify.bodies import summary
 from canaries.notify.episodes import Episodes
+from canaries.sources.breakdown import read_breakdown
 from canaries.sources.counts import Requests
-from canaries.sources.store import FILE, read_breakdown, read_newest
+from canaries.sources.store import FILE, read_newest
 from loadgen.fleet import Credentials
 from reports.rundir import Plan, Probe, read_events
 

@@ -1,0 +1,185 @@
+"""Evaluates one rule on the requests of customers. Pure.
+
+Canaries send evenly, but a route may get two requests a minute or two thousand a second. So a window of a source begins
+with an error, and stays open until it has enough requests to tell a stray error from an outage.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from canaries.alarms.availability import Window
+from canaries.alarms.evaluation import Alarm, AlarmChange, BurnRate, Rule, alarms_for
+from canaries.alarms.stretch import EPSILON_S
+from canaries.sources.counts import Counts, Labels, Requests, Selection, together
+from reports.phrases import span
+
+WINDOW_MAX_S: Final = 30.0
+"""A source's window lasts so long, or as long as the canaries' if that is shorter."""
+ERRORS_MIN: Final = 3
+"""A window with fewer is not bad."""
+IDLE_S: Final = 3600.0
+"""What has had no request for so long is forgotten, and so is a window that has stayed open for so long."""
+ALARMS_MAX: Final = 1000
+"""Of one rule."""
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceRule(Rule):
+    """An alarm rule on all of a source's requests but those of its worst table or route, which has its own alarm."""
+
+
+class _OpenWindow:
+    """The requests since a window began, by table or route."""
+
+    def __init__(self, begin_s: float) -> None:
+        self.begin_s = begin_s
+        self.requests: dict[str, Requests] = {}
+        self.failing: tuple[float, float] | None = None
+
+    def add(self, requests: Mapping[str, Requests], begin_s: float, end_s: float, threshold: float) -> None:
+        for name, more in requests.items():
+            self.requests[name] = together([self.requests.get(name, Requests()), more])
+        share = together(requests.values()).availability
+        if share is not None and share < threshold:
+            self.failing = (self.failing[0] if self.failing else begin_s, end_s)
+
+    def without_worst(self) -> Requests:
+        failing = [name for name, requests in self.requests.items() if name and requests.server_error]
+        worst = max(failing, key=lambda name: self.requests[name].server_error, default=None)
+        return together(requests for name, requests in self.requests.items() if name != worst)
+
+
+class TrafficAlarm:
+    """Cuts some of a source's requests into windows for one alarm."""
+
+    def __init__(self, rule: Rule, window_s: float, now_s: float) -> None:
+        (self.alarm,) = alarms_for([rule])
+        self.used_s = now_s
+        """When its last requests came."""
+        self._window_s = window_s
+        self._window: _OpenWindow | None = None
+
+    def take(self, requests: Mapping[str, Requests], begin_s: float, end_s: float) -> list[AlarmChange]:
+        """Take the requests of the next span of time, by table or route."""
+        rule = self.alarm.rule
+        window = self._window = self._window or _OpenWindow(begin_s)
+        window.add(requests, begin_s, end_s, rule.threshold)
+        if requests:
+            self.used_s = end_s
+        elif self.is_idle(end_s):
+            changes = self.alarm.switch(False, end_s, f"it has had no request for {span(IDLE_S)}")
+            return [change._replace(ended_s=self.used_s) for change in changes]
+
+        everything = together(window.requests.values())
+        if not everything.server_error and self._waits_for_an_error():
+            self._window = None
+            return []
+        counted = window.without_worst() if isinstance(rule, ServiceRule) else everything
+        length_s = end_s - window.begin_s
+        if length_s < self._window_s - EPSILON_S:
+            return []
+        if not self._is_conclusive(counted):
+            is_explained = everything.server_error and not counted.total
+            if is_explained or length_s >= IDLE_S:
+                self._window = None
+            return []
+
+        self._window = None
+        judged = Window(window.begin_s, end_s, failing=window.failing)
+        sent, failed = round(counted.total), round(counted.server_error)
+        judged.put(("", "", ""), sent, sent - failed)
+        change = self.alarm.take(judged)
+        return [] if change is None else [change]
+
+    def is_idle(self, now_s: float) -> bool:
+        return now_s - self.used_s >= IDLE_S and self.alarm.rule.missing == "keep"
+
+    def _waits_for_an_error(self) -> bool:
+        """Whether a window without errors would change nothing."""
+        rule = self.alarm.rule
+        return self.alarm.is_calm and rule.missing == "keep" and not isinstance(rule, BurnRate)
+
+    def _is_conclusive(self, requests: Requests) -> bool:
+        rule, share = self.alarm.rule, requests.availability
+        if share is None:
+            return rule.missing != "keep"
+        if requests.total < rule.min_probes:
+            return False
+        return share >= rule.threshold or round(requests.server_error) >= ERRORS_MIN
+
+
+class RuleAlarms:
+    """The alarms of one rule on a source: one in all, or one for each group that has requests."""
+
+    def __init__(self, rule: Rule, window_s: float, now_s: float) -> None:
+        assert rule.selection is not None
+        self.rule = rule
+        self.selection: Selection = rule.selection
+        self._window_s = window_s
+        self._alarms: dict[str, TrafficAlarm] = {}
+        if not self.selection.by:
+            self.add(rule.name, {}, now_s)
+
+    def __iter__(self) -> Iterator[Alarm]:
+        return (one.alarm for one in self._alarms.values())
+
+    @property
+    def firing(self) -> bool:
+        return any(alarm.firing for alarm in self)
+
+    def can_make(self, name: str) -> bool:
+        """Whether an alarm of this name may be one of this rule's."""
+        return name.startswith(f"{self.rule.name}-") if self.selection.by else name == self.rule.name
+
+    def add(self, name: str, group: Mapping[str, str], now_s: float) -> Alarm:
+        """The alarm of this name, which is made if it is new. ``group`` has its labels."""
+        if name not in self._alarms:
+            only = {**self.selection.only, **{label: (value,) for label, value in group.items()}}
+            labels = {"source": self.selection.source, **group, **self.rule.labels}
+            rule = replace(self.rule, name=name, labels=labels, selection=replace(self.selection, only=only))
+            self._alarms[name] = TrafficAlarm(rule, self._window_s, now_s)
+        return self._alarms[name].alarm
+
+    def take(self, counts: Counts, begin_s: float, end_s: float) -> list[AlarmChange]:
+        """Take the source's requests of the next span of time."""
+        by_alarm: dict[str, dict[str, Requests]] = defaultdict(dict)
+        for labels, requests in counts.items():
+            if name := self._alarm_of(labels, end_s):
+                part = self._name_of(_part_of(labels))
+                by_alarm[name][part] = together([by_alarm[name].get(part, Requests()), requests])
+        changes = []
+        for name, alarm in list(self._alarms.items()):
+            changes += alarm.take(by_alarm.get(name, {}), begin_s, end_s)
+            if self.selection.by and alarm.is_idle(end_s):
+                del self._alarms[name]
+        return changes
+
+    def _alarm_of(self, labels: Labels, now_s: float) -> str:
+        """The name of the alarm that judges these requests; empty if none does."""
+        if not self.selection.takes(labels):
+            return ""
+        if not self.selection.by:
+            return self.rule.name
+        group = self.selection.group_of(labels)
+        suffix = self._name_of(group)
+        name = f"{self.rule.name}-{suffix}"
+        if not suffix or (name not in self._alarms and len(self._alarms) >= ALARMS_MAX):
+            return ""
+        self.add(name, group, now_s)
+        return name
+
+    def _name_of(self, group: Mapping[str, str]) -> str:
+        """A group's part of an alarm's name. A service that is called like the source would only repeat it."""
+        values = dict(group)
+        if len(values) > 1 and values.get("service") == self.selection.source:
+            del values["service"]
+        return "-".join(dict.fromkeys(values.values()))
+
+
+def _part_of(labels: Labels) -> dict[str, str]:
+    """What has a built-in alarm of its own; nothing for requests that name neither a table nor a route."""
+    return {"service": labels.service, "subject": labels.subject} if labels.subject else {}

@@ -1,0 +1,103 @@
+"""Says in words whose requests fail, and who sees otherwise. Where two disagree, the fault lies between them. Pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from canaries.sources.counts import Counts, Requests, Selection, SourceReading, together
+from reports.phrases import shortened
+
+RECENT_S: Final = 120.0
+ERRORS_MIN: Final = 3
+
+
+class RecentRequests:
+    """A source's readings of the last :data:`RECENT_S`."""
+
+    def __init__(self) -> None:
+        self._readings: deque[SourceReading] = deque()
+
+    def add(self, reading: SourceReading) -> None:
+        self._readings.append(reading)
+        while self._readings[0].end_s <= reading.end_s - RECENT_S:
+            self._readings.popleft()
+
+    @property
+    def is_readable(self) -> bool:
+        return bool(self._readings) and not self._readings[-1].problem
+
+    @property
+    def is_unanswered(self) -> bool:
+        """Whether most of its errors are requests without an answer."""
+        errors = sum(reading.requests.server_error for reading in self._readings)
+        return 2 * sum(reading.counts.unanswered for reading in self._readings) > errors
+
+    def errors(self, subjects: Iterable[str] = ()) -> float:
+        """Its server errors at these tables or routes; all of them if it has none of these."""
+        by_subject = _by_subject(reading.counts for reading in self._readings)
+        known = [by_subject[subject] for subject in subjects if subject in by_subject]
+        return together(known or by_subject.values()).server_error
+
+    def failing(self, threshold: float, selection: Selection | None = None) -> list[str]:
+        """The tables or routes whose requests fail, the worst first. An empty name stands for the whole source.
+
+        Each is judged from its first recent error on, and is well again once a reading has requests without any.
+        """
+        since_error: dict[str, Requests] = {}
+        last_failed: dict[str, bool] = {}
+        for reading in self._readings:
+            for subject, requests in _by_subject([reading.counts], selection).items():
+                last_failed[subject] = requests.server_error > 0
+                if subject in since_error or requests.server_error:
+                    since_error[subject] = together([since_error.get(subject, Requests()), requests])
+        suspects = {subject: requests for subject, requests in since_error.items() if last_failed[subject]}
+        failing = [subject for subject, requests in suspects.items() if _is_bad(requests, threshold)]
+        if not failing and suspects and self._is_bad_overall(threshold, selection):
+            failing = list(suspects)
+        return sorted(failing, key=lambda subject: -since_error[subject].server_error)
+
+    def _is_bad_overall(self, threshold: float, selection: Selection | None) -> bool:
+        by_subject = _by_subject((reading.counts for reading in self._readings), selection)
+        return _is_bad(together(by_subject.values()), threshold)
+
+
+def _is_bad(requests: Requests, threshold: float) -> bool:
+    return requests.server_error >= ERRORS_MIN and (requests.availability or 0.0) < threshold
+
+
+def _by_subject(spans: Iterable[Counts], selection: Selection | None = None) -> dict[str, Requests]:
+    parts: dict[str, list[Requests]] = defaultdict(list)
+    for counts in spans:
+        for labels, requests in counts.items():
+            if selection is None or selection.takes(labels):
+                parts[labels.subject].append(requests)
+    return {subject: together(requests) for subject, requests in parts.items()}
+
+
+def diagnosis(
+    source: str, subjects: list[str], recent: Mapping[str, RecentRequests], canaries_fail: bool | None
+) -> str:
+    """Who fails by one source, and what the canaries and the other sources in ``recent`` see meanwhile."""
+    named = [subject for subject in subjects if subject]
+    words = f"customers of {shortened(named) if named else source} fail"
+    if canaries_fail is not None:
+        words += ", and so do the canaries" if canaries_fail else ", the canaries do not"
+    others = {name: requests for name, requests in recent.items() if name != source and requests.is_readable}
+    if blind := [name for name, requests in others.items() if not requests.errors(named)]:
+        seen = "get no answer" if recent[source].is_unanswered else "fail"
+        words += f"; {_count(blind)} no error, but the requests of {source} {seen}"
+    if agreeing := [name for name, requests in others.items() if requests.errors(named) >= ERRORS_MIN]:
+        words += f"; {_count(agreeing)} errors, too"
+    return words
+
+
+def dissent(recent: Mapping[str, RecentRequests]) -> str:
+    """What sources say against canaries that fail; empty if none has readings without an error."""
+    blind = [name for name, requests in recent.items() if requests.is_readable and not requests.errors()]
+    return f"the canaries fail, but {_count(blind)} no error" if blind else ""
+
+
+def _count(sources: list[str]) -> str:
+    return f"source {sources[0]} counts" if len(sources) == 1 else f"sources {shortened(sources)} count"

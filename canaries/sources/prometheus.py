@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import Final
+from typing import Final, Generic, TypeVar
 
 import msgspec
 
@@ -14,6 +14,7 @@ WINDOW: Final = "$window"
 QUERY: Final = f"increase(blackstart_requests_total[{WINDOW}])"
 LIMIT_S: Final = 10.0
 _RESULTS: Final[dict[str, Result]] = {result: result for result in RESULTS}
+S = TypeVar("S")
 
 
 class _Series(msgspec.Struct):
@@ -21,13 +22,25 @@ class _Series(msgspec.Struct):
     value: tuple[float, float]
 
 
-class _Data(msgspec.Struct):
-    result: list[_Series]
+class _Data(msgspec.Struct, Generic[S]):
+    result: list[S]
 
 
-class _Answer(msgspec.Struct):
-    data: _Data | None = None
+class _Answer(msgspec.Struct, Generic[S]):
+    data: _Data[S] | None = None
     error: str = ""
+
+
+def instant_vector(api: Api, query: str, at_wall: float, series: type[S], advice: str) -> list[S]:
+    """A query's result, each part decoded as ``series``. Raises :class:`UnreadableSource`, with ``advice`` if long."""
+    body = api.get("/api/v1/query", {"query": query, "time": f"{at_wall:.3f}"}, advice)
+    try:
+        answer = msgspec.json.decode(body, type=_Answer[series], strict=False)  # type: ignore[valid-type]
+    except msgspec.DecodeError:
+        raise UnreadableSource(f"answered with no instant vector, such as that of {QUERY}") from None
+    if answer.data is None:
+        raise UnreadableSource(f"refuses the query: {plain(answer.error)}")
+    return answer.data.result
 
 
 class Prometheus(Source):
@@ -62,11 +75,4 @@ class Prometheus(Source):
 
     def _ask(self, query: str, at_wall: float) -> list[_Series]:
         advice = ": add them up with sum by (outcome, table, operation)"
-        body = self._api.get("/api/v1/query", {"query": query, "time": f"{at_wall:.3f}"}, advice)
-        try:
-            answer = msgspec.json.decode(body, type=_Answer, strict=False)
-        except msgspec.DecodeError:
-            raise UnreadableSource(f"answered with no instant vector, such as that of {QUERY}") from None
-        if answer.data is None:
-            raise UnreadableSource(f"refuses the query: {plain(answer.error)}")
-        return answer.data.result
+        return instant_vector(self._api, query, at_wall, _Series, advice)

@@ -16,8 +16,10 @@ from canaries.monitor.canary_run import CanaryRun, MonitorTarget
 from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
 from cluster.gameday.releases.watchers import announce
 from cluster.gameday.watch import Watcher
+from cluster.node.metrics import METRICS_PORT
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
+from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
 from cluster.runtime.state import load
 from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
@@ -140,4 +142,14 @@ def cluster_target(cluster: Cluster) -> MonitorTarget:
         ),
         companion=partial(ClusterObserver, cluster),
         state_dir=cluster.state_dir,
+        routers=_router_metrics(cluster, zones),
     )
+
+
+def _router_metrics(cluster: Cluster, zones: Sequence[str]) -> tuple[str, ...]:
+    """The URLs at which this machine reaches the metrics of the routers in these zones."""
+    if isinstance(cluster, EmbeddedCluster):
+        # One process answers for all nodes, and only with its token.
+        return (f"http://{LOOPBACK}:{cluster.ways.desk}/metrics",) if cluster.ways else ()
+    routers = [node.name for node in cluster.nodes.values() if node.role == "router" and node.az in zones]
+    return tuple("http://{}:{}/metrics".format(*cluster.state.way_to(name, METRICS_PORT)) for name in routers)

@@ -1,0 +1,1 @@
+"""What it costs the monitor to count the requests of customers."""

@@ -23,7 +23,8 @@ from typing import Any
 from playwright.sync_api import Page, sync_playwright
 
 from benchmarks.cpu import cpu_s, resident_mb
-from canaries.alarms.board import AlarmBoard, alarm_of
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.events import alarm_of
 from canaries.history.series import Series
 from loadgen.stats import LoadSecond
 from reports.rundir import NodeInfo, Plan, Probe, ProbeLog, RunDir

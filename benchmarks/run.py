@@ -33,6 +33,7 @@ from benchmarks import (
 from benchmarks.cell import closed_loop, say, spoken
 from benchmarks.checkers import checking, large_histories
 from benchmarks.cpu import cpu_s, resident_mb
+from benchmarks.sources import access_log
 from benchmarks.subjects import goals
 from benchmarks.targets import Blackstart, Etcd, Moto, Release, Running, Target
 from cluster.runtime import RuntimeFailed
@@ -49,6 +50,7 @@ PARTS = (
     "simulator",
     "scrubbing",
     "watching",
+    "access-log",
     "rules",
     "tests",
     "groups",
@@ -205,6 +207,7 @@ def main(argv: list[str] | None = None) -> None:
         "scrubbing": scrubbing.measure,
         "watching": lambda: watching.measure(arguments.seconds),
         "rules": alarm_rules.measure,
+        "access-log": access_log.measure,
         "endpoints": lambda: many_endpoints.measure(20, arguments.watch_for),
         "page": lambda: page(arguments.watch_for),
         "tests": lambda: for_tests.measure(arguments.seconds),

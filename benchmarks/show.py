@@ -57,6 +57,7 @@ def show(report: dict[str, Any]) -> None:
         ("scrubbing", _scrubbing),
         ("transactions", _transactions),
         ("watching", _watching),
+        ("access-log", _access_log),
         ("rules", _rules),
         ("endpoints", _endpoints),
         ("page", _page),
@@ -228,6 +229,16 @@ def _watching(table: Table, figures: dict[str, Any]) -> None:
         f"{page['cpu_percent']:.1f} % of a core, {page['look_ms']:.0f} ms a look",
         "",
     )
+
+
+def _access_log(table: Table, figures: dict[str, Any]) -> None:
+    for form, cost in figures.items():
+        table.add_row(
+            f"an access log of 20,000 lines a second: {form}",
+            f"{100 * cost['cores']:.0f} % of a core, {cost['us']:.1f} µs a line; "
+            f"a plain loop takes {cost['plain_loop_us']:.1f} µs",
+            "",
+        )
 
 
 def _rules(table: Table, figures: dict[str, Any]) -> None:

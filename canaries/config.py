@@ -24,6 +24,11 @@ CANARY = "here"
 ENDPOINT_NAME = r"[A-Za-z0-9\[][A-Za-z0-9._:\[\]-]{0,62}"
 FRESH_EVERY = 10
 INTERVAL_MAX_S = 86400
+RARE_S = 600.0
+"""An endpoint with a longer interval gets its first probe at the start, and not only at its turn."""
+FAILURES = 3
+SUCCESSES = 3
+"""So many in a row fire an endpoint's alarm, and clear it after a plain outage."""
 OWNER = ".owner"
 """Owner file of a directory: canaries exit if it names another owner. Its mtime is the controller's heartbeat."""
 UNRECORDED = ".unrecorded"
@@ -126,6 +131,8 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
     """Expected content of ``.owner`` beside the record; the canary exits if it differs. Empty: no check."""
     unjudged_s: float = UNJUDGED_S
     """The canary exits if the controller has not touched ``.owner`` for this long."""
+    unwell: tuple[str, ...] = ()
+    """The endpoints whose alarms fire. Their probes are repeated from the start."""
 
     def __post_init__(self) -> None:
         rules = [
@@ -140,6 +147,11 @@ class CanaryConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
         problems = [text for wrong, text in rules if wrong]
         if problems:
             raise CanaryConfigError("canary configuration: " + "; ".join(problems))
+
+    @property
+    def is_left_running(self) -> bool:
+        """Whether it is a monitor's, and not a game day's, which keeps every probe as evidence."""
+        return self.keep_bytes > 0
 
     @property
     def timeouts(self) -> Timeouts:

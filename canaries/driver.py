@@ -1,7 +1,8 @@
 """The canary process that probes all services but DynamoDB: ``python -m canaries.driver --config FILE``.
 
 It keeps the record of :mod:`canaries.dynamodb.driver`, so the same alarms judge it. Each service has a round in every
-interval. The rounds are spread evenly over it, and none waits for another.
+interval. The rounds are spread evenly over it, and none waits for another. A monitor's canary also repeats checks that
+have failed, and notices its own stalls.
 """
 
 from __future__ import annotations
@@ -15,17 +16,21 @@ import time
 import traceback
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, nullcontext, suppress
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from blackstart._shared.open_files import raise_open_files_limit
-from canaries.config import EXIT_FAILED, EXIT_OK, CanaryConfig, load
+from canaries.config import EXIT_FAILED, EXIT_OK, RARE_S, CanaryConfig, load
 from canaries.masking import masked
 from canaries.orders import Context, Service, ServiceOrders
 from canaries.owner import OwnerWatch
 from canaries.probing import Failure, Recorder, excerpt
+from canaries.repeats import WITHIN_S, Repeats
+from canaries.stalls import Stalls
 from loadgen.arrivals import Arrivals, evenly
 from loadgen.loop import Lane, Loop, stop_on_sigterm
 from reports.rundir.clock import boot_s
@@ -44,6 +49,8 @@ class Round(NamedTuple):
     play: Callable[[], None]
     interval_s: float
     limit_s: float
+    name: str = ""
+    only_reads: bool = False
 
 
 RoundsOf = Callable[[CanaryConfig, Recorder, threading.Event, ExitStack], list[Round]]
@@ -58,7 +65,8 @@ def rounds_of(config: CanaryConfig, recorder: Recorder, stopping: threading.Even
         endpoint = endpoints[service.name]
         limit_s = endpoint.limit_s or config.limit_s
         context = Context(endpoint, recorder, limit_s, Path(orders.directory), stopping, closing, shared)
-        rounds.append(Round(round_of(service, context), endpoint.interval_s or config.interval_s, limit_s))
+        interval_s = endpoint.interval_s or config.interval_s
+        rounds.append(Round(round_of(service, context), interval_s, limit_s, service.name, not service.what))
     return rounds
 
 
@@ -87,13 +95,42 @@ def _record_crash(error: Exception, context: Context) -> None:
         raise Failure("unknown", f"its check has crashed: {type(error).__name__}: {excerpt(said, ())}")
 
 
-def play(rounds: Sequence[Round], stopping: threading.Event) -> None:
+class OutOfTurn:
+    """Plays the rounds that are due between a service's turns."""
+
+    def __init__(self, rounds: Sequence[Round], recorder: Recorder, unwell: Sequence[str]) -> None:
+        self._rounds = {one.name: one for one in rounds}
+        self._recorder = recorder
+        self._repeats = Repeats([one.name for one in rounds if one.only_reads and one.interval_s > WITHIN_S])
+        self._repeats.begin([one.name for one in rounds if one.interval_s > RARE_S], unwell, boot_s())
+        self._threads = ThreadPoolExecutor(len(rounds) or 1)
+        self._playing: list[Future[None]] = []
+        recorder.on_result = lambda probe, is_good: self._repeats.take(probe.endpoint_az, probe.boot, good=is_good)
+
+    def tick(self) -> None:
+        """Raises what a round has raised."""
+        for future in [future for future in self._playing if future.done()]:
+            self._playing.remove(future)
+            future.result()
+        for name, is_repeat in self._repeats.due(boot_s()):
+            self._playing.append(self._threads.submit(self._play, name, is_repeat))
+
+    def _play(self, name: str, is_repeat: bool) -> None:
+        with self._recorder.repeating(is_repeat):
+            self._rounds[name].play()
+
+    def close(self) -> None:
+        self._threads.shutdown(cancel_futures=True)
+
+
+def play(rounds: Sequence[Round], stopping: threading.Event, tick: Callable[[], None] = lambda: None) -> None:
     """Begin each round once in each of its intervals, until ``stopping`` is set; then wait for those in flight."""
     by_interval = defaultdict(list)
     for one in rounds:
         by_interval[one.interval_s].append(one)
     began_s = boot_s()
-    Loop([_lane(alike, interval_s, began_s) for interval_s, alike in by_interval.items()], began_s, stopping).run()
+    lanes = [_lane(alike, interval_s, began_s) for interval_s, alike in by_interval.items()]
+    Loop(lanes, began_s, stopping).run(tick)
 
 
 def _lane(rounds: Sequence[Round], interval_s: float, began_s: float) -> Lane:
@@ -106,7 +143,14 @@ def _lane(rounds: Sequence[Round], interval_s: float, began_s: float) -> Lane:
 
     # Enough even if all services hang. Threads are started only when they are needed.
     users_max = sum(math.ceil(PROBES_A_ROUND * one.limit_s / interval_s) + 2 for one in rounds)
-    return Lane(Arrivals(evenly(rate), interval_s), lambda: nullcontext(step), 1, users_max)
+    turns = islice(evenly(rate), int(interval_s > RARE_S), None)  # rare rounds have had one out of turn at the start
+    return Lane(Arrivals(turns, interval_s), lambda: nullcontext(step), 1, users_max)
+
+
+def notice_stalls(recorder: Recorder) -> None:
+    """From now on, record this process's stalls, and charge no service for them."""
+    stalls = recorder.stalls = Stalls(lambda seconds: recorder.event("stall", seconds=seconds), boot_s)
+    threading.Thread(target=stalls.keep_beating, args=(time.sleep,), daemon=True).start()
 
 
 def heed(config: CanaryConfig, stopping: threading.Event) -> None:
@@ -144,7 +188,13 @@ def serve(config: CanaryConfig, make_rounds: RoundsOf, stopping: threading.Event
         with ExitStack() as closing:
             rounds = make_rounds(config, recorder, stopping, closing)
             recorder.event("ready", pid=os.getpid(), az=config.az)
-            play(rounds, stopping)
+            if config.is_left_running:
+                notice_stalls(recorder)
+                out_of_turn = OutOfTurn(rounds, recorder, config.unwell)
+                closing.callback(out_of_turn.close)
+                play(rounds, stopping, out_of_turn.tick)
+            else:
+                play(rounds, stopping)
     except Exception:  # a canary whose probes leave no record must not go on
         traceback.print_exc()
         return EXIT_FAILED

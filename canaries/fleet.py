@@ -6,7 +6,7 @@ import contextlib
 import math
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -95,6 +95,8 @@ class CanaryFleet:
         self.unjudged_s = unjudged_s
         self.events: list[dict[str, Any]] = []
         """The conditions and notes that the canaries have recorded, until the reader removes them."""
+        self.unwell: Collection[str] = ()
+        """The endpoints whose alarms fire, for a canary that is started next."""
         self._services = services
         self._programs: dict[str, str] = {}
         """By the name of each process, which is also that of its files."""
@@ -162,6 +164,7 @@ class CanaryFleet:
             probing=self.probing,
             owner=self._unique,
             unjudged_s=self.unjudged_s,
+            unwell=tuple(self.unwell) if has_services else (),
         )
 
     def await_ready(self, limit_s: float) -> None:
@@ -206,7 +209,7 @@ class CanaryFleet:
                     self._take_ready(az)
                 elif entry["event"] == "finished":
                     self.finished[az] = entry
-                elif entry["event"] in ("condition", "note", "undecided"):
+                elif entry["event"] in ("condition", "note", "undecided", "stall"):
                     self.events.append(entry)
         return found
 

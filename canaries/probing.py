@@ -5,13 +5,16 @@ from __future__ import annotations
 import re
 import ssl
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, Final, Literal, Protocol
+
+from msgspec.structs import replace
 
 from blackstart._shared.credentials import redacted
 from canaries.config import CANARY, ConditionKind, Endpoint
 from canaries.masking import masked
+from canaries.stalls import Stalls, corrected
 from reports.rundir.clock import boot_s
 from reports.rundir.probes import Probe, ProbeOp
 
@@ -77,6 +80,19 @@ class Recorder:
         self._conditions: dict[tuple[str, ConditionKind], str] = {}
         self.secrets: dict[str, Mapping[str, str]] = {}
         """By endpoint, what is masked in its records."""
+        self.stalls: Stalls | None = None
+        self.on_result: Callable[[Probe, bool], None] = lambda probe, is_good: None
+        """Is told of each probe, also of one that a stall has spoiled."""
+        self._thread = threading.local()
+
+    @contextmanager
+    def repeating(self, is_repeat: bool) -> Iterator[None]:
+        """Say whether the probes of this thread are repeats."""
+        self._thread.is_repeat = is_repeat
+        try:
+            yield
+        finally:
+            self._thread.is_repeat = False
 
     @contextmanager
     def probe(self, endpoint: Endpoint, op: ProbeOp, key: str = "") -> Iterator[dict[str, Any]]:
@@ -96,10 +112,17 @@ class Recorder:
     def _record(self, endpoint: Endpoint, began_s: float, fields: dict[str, Any]) -> None:
         took_ms = round((boot_s() - began_s) * 1000, 2)
         place: dict[str, Any] = {"az": self._az, "endpoint": endpoint.url, "endpoint_az": endpoint.az}
-        if fields["outcome"] == "ok" and 0 < endpoint.max_latency_ms < took_ms:
-            fields.update(outcome="wrong", error=f"an answer after more than {endpoint.max_latency_ms:g} ms")
+        if getattr(self._thread, "is_repeat", False):
+            fields["repeat"] = True
         fields.setdefault("ms", took_ms)
-        probe = Probe(boot=round(began_s, 4), **place, **fields)
+        measured = Probe(boot=round(began_s, 4), **place, **fields)
+        stalled_s = self.stalls.since(began_s) if self.stalls else 0.0
+        probe = corrected(measured, stalled_s)
+        if probe is not None and probe.outcome == "ok" and 0 < endpoint.max_latency_ms < took_ms - 1000 * stalled_s:
+            probe = replace(probe, outcome="wrong", error=f"an answer after more than {endpoint.max_latency_ms:g} ms")
+        self.on_result(measured, probe is not None and probe.good)
+        if probe is None:
+            return
         with self._lock:
             self.sent += 1
             self.good += probe.good

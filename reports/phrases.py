@@ -136,3 +136,10 @@ def action_state(kind: str, state: str) -> str:
 def moment(wall_s: float) -> str:
     """Format Unix seconds for a message that may be read anywhere: ``2024-05-01 14:03:20 UTC``."""
     return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+def period(begin_s: float, end_s: float) -> str:
+    """Format two Unix times: ``1 min 05 s, from 2024-05-01 14:03:20 to 14:04:25 UTC``."""
+    begin, end = moment(begin_s).removesuffix(" UTC"), moment(end_s)
+    day = begin.partition(" ")[0]
+    return f"{span(end_s - begin_s)}, from {begin} to {end.removeprefix(f'{day} ')}"

@@ -31,6 +31,11 @@ def overdue_after(timeout_s: float, window_s: float) -> float:
     return min(2 * timeout_s, max(window_s, OVERDUE_MIN_S))
 
 
+def window_for(interval_s: float, window_s: float) -> float:
+    """The window of an endpoint: the file's, unless that is too short to hold two of its intervals."""
+    return window_s if window_s >= 2 * interval_s * (1 - 1e-9) else 2 * interval_s
+
+
 class Sample(NamedTuple):
     """One canary probe, as it is counted in a time window of availability.
 
@@ -117,6 +122,19 @@ class Window:
             if cell in self.cells and (not operations or cell[2] in operations):
                 found.put(cell, self.cells[cell].sent, self.cells[cell].good)
         return found
+
+    def extend(self, later: Window, zones: Collection[str]) -> None:
+        """Lengthen the window by the next one, with its probes to these zones."""
+        self.end_s = later.end_s
+        for cell in product(later.canaries, zones, later.operations):
+            if count := later.cells.get(cell):
+                self.put(cell, count.sent, count.good)
+                self.cells[cell].times_ms += count.times_ms
+        for key in product(zones, later.operations, RESULTS):
+            if key in later.results:
+                self.results[key] = self.results.get(key, 0) + later.results[key]
+        for limit_ms, timed in later.by_limit.items():
+            self.by_limit.setdefault(limit_ms, Window(self.begin_s, self.end_s)).extend(timed, zones)
 
     def within(self, limit_ms: float | None) -> Window:
         """The window in which only answers within a limit are good. It has no data if that limit was not measured."""

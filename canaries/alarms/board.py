@@ -2,37 +2,47 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from canaries.alarms.availability import Sample, Window, Windows
+from canaries.alarms.endpoints import TOGETHER, EndpointAlarms
 from canaries.alarms.evaluation import (
     OF,
     REGIONAL,
     ZONE,
     Alarm,
     AlarmChange,
+    Composite,
     RefusalRule,
     Rule,
     alarms_for,
     refusal_rules,
     rules_for,
 )
+from canaries.alarms.health import Course, Policy, Turn
 from canaries.alarms.outage import OUTAGE_S, TotalOutage
-from canaries.alarms.watchdog import Watchdog
+from canaries.alarms.runs import FailureRuns
+from canaries.alarms.sources import SourceAlarms, WatchedSource
+from canaries.alarms.watchdog import SwitchedAlarm, Watchdog
 from canaries.conditions import Conditions
-from canaries.config import Endpoint
-from canaries.sources.counts import result_of
+from canaries.config import CANARY, Endpoint
+from canaries.sources.counts import SourceReading, result_of
 from reports.rundir.probes import Probe
 
 
 class AlarmBoard:
-    """Counts probes in windows and evaluates alarms on each. Windows start at ``begin_s`` (boot clock) and wait
-    ``grace_s`` for answers. ``each`` is the word for a zone in alarm names. ``rules`` come beside the built-in
-    ones at ``threshold``, but for those whose names match ``disabled``. ``judged`` gets each closed window before the
-    alarms do. ``excusing`` adds alarms for client errors and throttles, a ``watchdog`` its own. With ``early``, a total
-    outage fires the built-in alarms before their windows end. ``services`` are the endpoints other than DynamoDB's;
-    ``limits_ms`` are those of latency to count by. The windows and alarms of an ``earlier`` board go on."""
+    """Counts probes in windows and evaluates alarms on each.
+
+    Windows start at ``begin_s`` (boot clock) and wait ``grace_s`` for answers. ``judged`` gets each closed window
+    before the alarms do. ``limits_ms`` are those of latency to count by. ``each`` is the word for a zone in names.
+
+    The built-in alarms fire under ``threshold``, but for those whose names match ``disabled``. Those of endpoints go by
+    their ``policies`` instead. With ``early``, a total outage fires those of zones before their windows end.
+    ``rules`` add alarms, and so do ``sources``, a ``watchdog``, ``excusing`` (for client errors and throttles), and the
+    conditions of ``endpoints``. The windows and alarms of an ``earlier`` board go on.
+    """
 
     def __init__(
         self,
@@ -48,7 +58,9 @@ class AlarmBoard:
         early: bool = False,
         watchdog: Watchdog | None = None,
         judged: Callable[[Window], object] = lambda window: None,
-        services: Sequence[Endpoint] = (),
+        endpoints: Sequence[Endpoint] = (),
+        policies: Mapping[str, Policy] | None = None,
+        sources: Sequence[WatchedSource] = (),
         limits_ms: Collection[float] = (),
         disabled: Collection[str] = (),
         earlier: AlarmBoard | None = None,
@@ -57,69 +69,135 @@ class AlarmBoard:
         self.each = each
         self.grace_s = grace_s
         self.threshold = threshold
+        self.watchdog = watchdog
         self._judged = judged
-        self.windows = Windows(begin_s, window_s, limits_ms)
-        self.own = bool(rules or disabled)
-        """Whether its alarms are others than the built-in ones."""
+        self.windows: Windows = earlier.windows if earlier else Windows(begin_s, window_s, limits_ms)
+        self.last: Window | None = earlier.last if earlier else None
+        """The newest window that was judged."""
+        self.own = bool(disabled) or any(rule.selection is None for rule in rules)
+        """Whether its alarms on the canaries are others than the built-in ones."""
         replaced = {rule.name for rule in rules}
         self.built_in = {
             rule.name: rule
             for rule in rules_for(self.zones, threshold, each)
             if rule.name not in replaced and not any(fnmatchcase(rule.name, pattern) for pattern in disabled)
         }
-        self.services = {endpoint.az: endpoint for endpoint in services}
-        self.conditions = Conditions(services)
-        besides = refusal_rules(set(self.zones) - self.services.keys(), threshold) if excusing else ()
-        self.watchdog = watchdog
-        self.alarms: tuple[Alarm, ...] = alarms_for(
-            [*self.built_in.values(), *rules, *besides], earlier.alarms if earlier else ()
+        self.services = {endpoint.az: endpoint for endpoint in endpoints if endpoint.steps}
+        self._service_of = {endpoint.az: endpoint.service for endpoint in endpoints}
+        self.conditions = Conditions(self.services.values())
+        self.policies = policies or {}
+        self.endpoints: EndpointAlarms = EndpointAlarms(
+            self.policies, self.windows.begin_s, window_s, threshold, earlier.endpoints if earlier else None
         )
-        self.alarms += watchdog.alarms if watchdog else ()
-        self.alarms += self.conditions.alarms
+        self.sources: SourceAlarms = SourceAlarms(
+            sources,
+            rules,
+            begin_s,
+            window_s=window_s,
+            threshold=threshold,
+            canaries_fail=self.canaries_fail,
+            earlier=earlier.sources if earlier else None,
+        )
+        besides = refusal_rules(set(self.zones) - self.services.keys(), threshold) if excusing else ()
+        self.alarms: tuple[Alarm, ...] = self._alarms_of([*rules, *besides], earlier)
+        """Without those of sources, which come and go."""
         self._by_name = {alarm.rule.name: alarm for alarm in self.alarms}
-        self._outage = TotalOutage(self.zones) if early and self.built_in and OF * window_s > OUTAGE_S else None
-        self._own_outages = {name: TotalOutage([name]) for name in self.services}
-        """A service does not wait for the others to fail, too."""
-        self._out: dict[str, bool] = {}
-        """By alarm, whether the latest probes show a total outage."""
-        self.last: Window | None = None
-        """The newest window that was judged."""
+        self._gathered: dict[str, Window] = earlier._gathered if earlier else {}
+        """The unfinished longer windows of alarms on rare probes."""
+        timed = [alarm.rule for alarm in self._by_windows() if early]
+        self._runs: FailureRuns = FailureRuns(timed, self.zones, earlier._runs if earlier else None)
+        has_early_alarms = early and self.built_in and not self.policies and OF * window_s > OUTAGE_S
+        self._outage = TotalOutage(self.zones) if has_early_alarms else None
+        self._is_out = False
         if earlier is not None:
             self._take_over(earlier)
 
+    def _alarms_of(self, rules: Sequence[Rule], earlier: AlarmBoard | None) -> tuple[Alarm, ...]:
+        by_windows = [rule for rule in rules if rule.selection is None]
+        switched: list[Alarm] = []
+        if self.policies:
+            switched += map(SwitchedAlarm, self.built_in.values())
+        else:
+            by_windows = [*self.built_in.values(), *by_windows]
+        of_sources = {alarms.rule.name: alarms for alarms in self.sources.rules}
+        judging = alarms_for(by_windows, earlier.alarms if earlier else (), of_sources)
+        return (*switched, *judging, *(self.watchdog.alarms if self.watchdog else ()), *self.conditions.alarms)
+
+    def _by_windows(self) -> list[Alarm]:
+        return [alarm for alarm in self.alarms if not isinstance(alarm, SwitchedAlarm)]
+
     def _take_over(self, earlier: AlarmBoard) -> None:
-        self.windows, self.last = earlier.windows, earlier.last
         self.conditions.take_over(earlier.conditions)
         if self.zones == earlier.zones:
             self._outage = earlier._outage
-        for name in self._own_outages.keys() & earlier._own_outages:
-            self._own_outages[name] = earlier._own_outages[name]
         for name in self._by_name.keys() & earlier.firing():
             self._by_name[name].firing = True
 
     def take(self, probe: Probe, *, counts: bool = True) -> None:
         """A probe that does not count, as in maintenance, still shows since when an outage lasts."""
-        result = result_of(probe.outcome, probe.status, probe.error)
-        sample = Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result)
-        is_in_time = self.windows.add(sample) if counts else True
+        is_in_time = True
+        if counts and probe.repeat is not True:
+            result = result_of(probe.outcome, probe.status, probe.error)
+            sample = Sample(probe.boot, probe.az, probe.endpoint_az, probe.op, probe.good, probe.ms, result)
+            is_in_time = self.windows.add(sample)
         if is_in_time and self.watchdog is not None:
             self.watchdog.probed(probe.az, probe.endpoint_az)
+        if counts:
+            self._runs.take(probe)
+        if probe.endpoint_az in self.policies and is_in_time:
+            self.endpoints.take(probe, counts=counts)
         if self._outage is not None:
-            outages = self._outages_after(probe, self._outage)
-            self._out.update(outages if counts else {})
+            self._is_out = self._outage.take(probe) and counts
 
-    def _outages_after(self, probe: Probe, outage: TotalOutage) -> dict[str, bool]:
-        own = f"cfa-{self.each}-{probe.endpoint_az}"
-        outages = {REGIONAL: outage.take(probe)}
-        if probe.endpoint_az in self._own_outages:
-            outages[own] = self._own_outages[probe.endpoint_az].take(probe)
-        elif len(self.zones) == 1:
-            outages[own] = outages[REGIONAL]
-        return outages
+    def read(self, reading: SourceReading, *, counts: bool = True) -> list[AlarmChange]:
+        """Take a source's next reading, without the canaries' requests; return the alarms that fired or cleared."""
+        changes = self.sources.take(reading) if counts else []
+        if self.watchdog is not None:
+            self.watchdog.read(reading.source, self._fault_of(reading))
+        return changes
+
+    def _fault_of(self, reading: SourceReading) -> str:
+        """Why a reading does not show that its source works; empty if it does."""
+        source = self.sources.sources[reading.source]
+        if reading.problem or reading.counts or reading.counts.probes:
+            return reading.problem
+        if reading.counts.earlier:
+            return "has only requests that are over five minutes old: look at its clock and its time zone"
+        if source.needs_requests:
+            return "counts no request"
+        if reading.counts.probes is None or self.canaries_fail(source) is not False:
+            return ""
+        intervals_s = [self.policies[name].interval_s for name in self.zones_of(source) if name in self.policies]
+        # Probes are rare, and a web server may keep lines in a buffer for minutes.
+        patience_s = OF * (self.windows.length_s + max(intervals_s, default=0.0))
+        if self.sources.unseen_s[source.name] < patience_s:
+            return ""
+        return "no longer has the canaries' own requests, although they are answered"
+
+    def zones_of(self, source: WatchedSource) -> set[str]:
+        """The zones or endpoints that may have the same outages as a source's customers."""
+        same = {name for name, service in self._service_of.items() if source.service in (service, name)}
+        if source.service and same:
+            return same
+        return {name for name in self.zones if source.is_about(self._service_of.get(name, ""))}
+
+    def service_of(self, rule: Rule) -> str:
+        """The service that an alarm is about, if the user has said it."""
+        return self._service_of.get(rule.zone or "") or self.sources.service_of(rule)
+
+    def canaries_fail(self, source: WatchedSource) -> bool | None:
+        """Whether the canaries that are beside a source fail; None if nothing is known of them."""
+        if self.policies:
+            return self.endpoints.do_fail(self.zones_of(source))
+        windows = [*filter(None, [self.last]), *self.windows.unfinished(math.inf)]
+        shares = [share for window in windows for zone in self.zones if (share := window.of_zone(zone)) is not None]
+        return min(shares) < self.threshold if shares else None
 
     def tick(self, now_s: float) -> list[AlarmChange]:
         """Close finished windows and evaluate the alarms on them; return the alarms that fired or cleared."""
         changes = self._early_changes(now_s)
+        if self.policies:
+            changes += [change for name, turn in self.endpoints.tick(now_s) for change in self._turn(name, turn, now_s)]
         for window in self.windows.close(now_s, self.grace_s):
             self.last = window
             self._judged(window)
@@ -128,38 +206,81 @@ class AlarmBoard:
 
     def _early_changes(self, now_s: float) -> list[AlarmChange]:
         """On a total outage, fire now the alarms that its windows would fire later, so receivers are notified once."""
-        names = [name for name, is_out in self._out.items() if is_out and name in self.built_in]
-        self._out.clear()
+        is_out, self._is_out = self._is_out, False
+        if not is_out:
+            return []
+        covering = [name for name, rule in self.built_in.items() if rule.zone is None or len(self.zones) == 1]
         why = f"every probe has failed for {OUTAGE_S:g} s"
-        return [change for name in names for change in self._by_name[name].switch(True, now_s, why)]
+        changes = [change for name in covering for change in self._by_name[name].switch(True, now_s, why)]
+        return [self._runs.timed(change._replace(began_s=now_s - OUTAGE_S), OUTAGE_S) for change in changes]
+
+    def alarm_name(self, endpoint: str) -> str:
+        """That of the built-in alarm of an endpoint, or of all together."""
+        return REGIONAL if endpoint == TOGETHER else f"cfa-{self.each}-{endpoint}"
+
+    def _turn(self, endpoint: str, turn: Turn, now_s: float) -> Iterator[AlarmChange]:
+        if (name := self.alarm_name(endpoint)) in self.built_in:
+            for change in self._by_name[name].switch(turn.is_on, now_s, turn.why):
+                yield change._replace(shares=turn.shares, began_s=turn.course.began_s, ended_s=turn.course.ended_s)
 
     def _evaluate(self, window: Window) -> list[AlarmChange]:
         changes: list[AlarmChange] = []
         errors: dict[str, Exception] = {}
-        for alarm in self.alarms:
+        for alarm in self._by_windows():
             try:
-                changes += filter(None, [alarm.take(window)])
+                own = self._window_of(alarm.rule, window)
+                if own is not None and (change := alarm.take(own)):
+                    changes.append(self._runs.timed(change, own.end_s - own.begin_s))
             except Exception as error:  # one broken rule must not silence the others
                 if self.watchdog is None:
                     raise
                 errors[alarm.rule.name] = error
         return changes + (self.watchdog.evaluated(window.end_s, errors) if self.watchdog else [])
 
-    def resume(self, windows: Sequence[Window], firing: Iterable[str], dead: Collection[str] = ()) -> None:
+    def _window_of(self, rule: Rule, window: Window) -> Window | None:
+        """The window for a rule to judge now. For rare probes it is made of several, and None until it is whole."""
+        scope = [rule.zone] if rule.zone else rule.zones or self.zones
+        length_s = min((self.policies[name].window_s for name in scope if name in self.policies), default=0.0)
+        if length_s <= self.windows.length_s or isinstance(rule, Composite):
+            return window
+        gathered = self._gathered.setdefault(rule.name, Window(window.begin_s, window.begin_s))
+        gathered.extend(window, scope)
+        return self._gathered.pop(rule.name) if gathered.end_s - gathered.begin_s >= length_s else None
+
+    def present(self, rule: Rule) -> Window | None:
+        """The newest figures by which one can tell which endpoints an alarm is about."""
+        if self.policies and rule.name == REGIONAL and rule.name in self.built_in:
+            return self.endpoints.present(CANARY)
+        return self.last
+
+    def resume(
+        self,
+        windows: Sequence[Window],
+        firing: Iterable[str],
+        dead: Collection[str] = (),
+        courses: Mapping[str, Course] | None = None,
+        cleared_s: Mapping[str, float] | None = None,
+    ) -> None:
         """Restore the alarms' state after a restart from the last evaluated windows and the alarms left firing.
 
         Windows are on the clock of this board's own. Each alarm forgets those that are too old for it. Alarms that
-        can no longer fire (``dead``) inherit nothing, because no later window could clear them.
+        can no longer fire (``dead``) inherit nothing, because no later window could clear them. ``courses`` are those
+        of open incidents, by alarm; ``cleared_s`` is when the alarm of each endpoint has last cleared.
         """
-        on = set(firing)
+        on, begin_s = set(firing).difference(dead), self.windows.begin_s
+        self.sources.resume(on - self._by_name.keys(), begin_s)
         for alarm in self.alarms:
-            if alarm.rule.name in dead:
-                continue
-            oldest_s = self.windows.begin_s - alarm.rule.look_back_s(self.windows.length_s)
+            oldest_s = math.inf if alarm.rule.name in dead else begin_s - alarm.rule.look_back_s(self.windows.length_s)
             for window in windows:
                 if window.end_s > oldest_s:
                     alarm.take(window)
             alarm.firing = alarm.rule.name in on
+        if self.policies:
+            names = {endpoint: self.alarm_name(endpoint) for endpoint in (TOGETHER, *self.zones)}
+            known = courses or {}
+            open_ones = {endpoint: known.get(name, Course(begin_s)) for endpoint, name in names.items() if name in on}
+            recent = [window for window in windows if window.end_s > begin_s - (OF + 1) * self.windows.length_s]
+            self.endpoints.resume(recent, open_ones, cleared_s or {})
 
     @property
     def look_back_s(self) -> float:
@@ -184,48 +305,26 @@ class AlarmBoard:
             **({"steps": {name: dict(one.steps) for name, one in self.services.items()}} if self.services else {}),
             **({"limits_ms": self.windows.limits_ms} if self.windows.limits_ms else {}),
             **({"outage_s": OUTAGE_S} if self._outage else {}),
+            **({"policies": self._described_policies()} if self.policies else {}),
+            **({"sources": [one._asdict() for one in self.sources.sources.values()]} if self.sources.sources else {}),
         }
+
+    def _described_policies(self) -> list[dict[str, object]]:
+        """Each policy once, with its endpoints."""
+        endpoints: dict[Policy, list[str]] = {}
+        for name, policy in self.policies.items():
+            endpoints.setdefault(policy, []).append(name)
+        return [{**policy._asdict(), "endpoints": names} for policy, names in endpoints.items()]
+
+    def all_alarms(self) -> list[Alarm]:
+        """With the present ones of sources."""
+        return [*self.alarms, *self.sources]
+
+    def rules(self) -> list[Rule]:
+        """Those of all alarms that can fire. One that makes an alarm for each table or route stands for these."""
+        of_sources = [alarms.rule for alarms in self.sources.rules if alarms.selection.by]
+        return [*of_sources, *(alarm.rule for alarm in (*self.sources, *self.alarms))]
 
     def firing(self) -> list[str]:
         """Names of the alarms that are on."""
-        return [alarm.rule.name for alarm in self.alarms if alarm.firing]
-
-
-def event_of(window: Window, zones: Iterable[str]) -> dict[str, object]:
-    """Convert a window of probe counts to a timeline event; an availability is None if no probe was sent."""
-    return {
-        "begin_boot": round(window.begin_s, 3),
-        "end_boot": round(window.end_s, 3),
-        "sent": window.sent,
-        "region": rounded(window.overall()),
-        "zones": {zone: rounded(window.of_zone(zone)) for zone in zones},
-    }
-
-
-def alarm_of(change: AlarmChange, threshold: float) -> dict[str, object]:
-    """An alarm change as a timeline event; ``window_end_boot`` identifies the window that caused it."""
-    return {
-        "name": change.name,
-        "state": change.state,
-        "az": change.zone,
-        "threshold": threshold,
-        "shares": [rounded(share) for share in change.shares],
-        "window_end_boot": round(change.at_s, 3),
-        **({"why": change.why, "threshold": None} if change.why else {}),
-    }
-
-
-def own_alarm_of(change: AlarmChange) -> dict[str, object]:
-    """Convert a custom alarm's state change to a timeline event: :func:`alarm_of` plus the rule's extra fields."""
-    rule = change.rule
-    return {
-        **alarm_of(change, rule.threshold),
-        **({} if change.shares else {"threshold": None}),
-        "cause_s": rule.cause_s,
-        "labels": dict(rule.labels),
-        "annotations": dict(rule.annotations),
-    }
-
-
-def rounded(share: float | None) -> float | None:
-    return None if share is None else round(share, 4)
+        return [alarm.rule.name for alarm in self.all_alarms() if alarm.firing]

@@ -6,6 +6,7 @@ with an error, and stays open until it has enough requests to tell a stray error
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -25,6 +26,8 @@ IDLE_S: Final = 3600.0
 """What has had no request for so long is forgotten, and so is a window that has stayed open for so long."""
 ALARMS_MAX: Final = 1000
 """Of one rule."""
+PARTS: Final = ("service", "table", "route")
+"""The labels by which requests have a built-in alarm of their own."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +63,8 @@ class TrafficAlarm:
         (self.alarm,) = alarms_for([rule])
         self.used_s = now_s
         """When its last requests came."""
+        self.failed_s = -math.inf
+        """When the span of its last error began."""
         self._window_s = window_s
         self._window: _OpenWindow | None = None
 
@@ -68,6 +73,8 @@ class TrafficAlarm:
         rule = self.alarm.rule
         window = self._window = self._window or _OpenWindow(begin_s)
         window.add(requests, begin_s, end_s, rule.threshold)
+        if any(part.server_error for part in requests.values()):
+            self.failed_s = begin_s
         if requests:
             self.used_s = end_s
         elif self.is_idle(end_s):
@@ -113,10 +120,14 @@ class TrafficAlarm:
 
 
 class RuleAlarms:
-    """The alarms of one rule on a source: one in all, or one for each group that has requests."""
+    """The alarms of one rule on a source: one in all, or one for each group that has requests.
 
-    def __init__(self, rule: Rule, window_s: float, now_s: float) -> None:
+    ``service`` is the source's own.
+    """
+
+    def __init__(self, rule: Rule, window_s: float, now_s: float, service: str = "") -> None:
         assert rule.selection is not None
+        self._service = service
         self.rule = rule
         self.selection: Selection = rule.selection
         self._window_s = window_s
@@ -149,7 +160,7 @@ class RuleAlarms:
         by_alarm: dict[str, dict[str, Requests]] = defaultdict(dict)
         for labels, requests in counts.items():
             if name := self._alarm_of(labels, end_s):
-                part = self._name_of(_part_of(labels))
+                part = "/".join(filter(None, (getattr(labels, label) for label in PARTS)))
                 by_alarm[name][part] = together([by_alarm[name].get(part, Requests()), requests])
         changes = []
         for name, alarm in list(self._alarms.items()):
@@ -157,6 +168,14 @@ class RuleAlarms:
             if self.selection.by and alarm.is_idle(end_s):
                 del self._alarms[name]
         return changes
+
+    def end(self, name: str, ended_s: float, now_s: float) -> list[AlarmChange]:
+        """Clear one of its alarms, and forget its windows, if none of its requests has failed after ``ended_s``."""
+        one = self._alarms.get(name)
+        if one is None or one.failed_s > ended_s:
+            return []
+        self._alarms[name] = TrafficAlarm(one.alarm.rule, self._window_s, one.used_s)
+        return [change._replace(ended_s=ended_s) for change in one.alarm.switch(False, now_s, "")]
 
     def _alarm_of(self, labels: Labels, now_s: float) -> str:
         """The name of the alarm that judges these requests; empty if none does."""
@@ -173,13 +192,8 @@ class RuleAlarms:
         return name
 
     def _name_of(self, group: Mapping[str, str]) -> str:
-        """A group's part of an alarm's name. A service that is called like the source would only repeat it."""
+        """A group's part of an alarm's name. The service is left out where the source has no other."""
         values = dict(group)
-        if len(values) > 1 and values.get("service") == self.selection.source:
+        if len(values) > 1 and values.get("service") in (self.selection.source, self._service):
             del values["service"]
         return "-".join(dict.fromkeys(values.values()))
-
-
-def _part_of(labels: Labels) -> dict[str, str]:
-    """What has a built-in alarm of its own; nothing for requests that name neither a table nor a route."""
-    return {"service": labels.service, "subject": labels.subject} if labels.subject else {}

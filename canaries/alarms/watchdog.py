@@ -15,6 +15,7 @@ from reports.phrases import shortened, span
 SILENT: Final = "blackstart-canaries-silent"
 SOURCE_SILENT: Final = "blackstart-source-silent-"
 CRASHED: Final = "blackstart-rule-crashed"
+STALLED: Final = "blackstart-monitor-stalled"
 DISK_FULL: Final = "blackstart-disk-full"
 FILE_REFUSED: Final = "blackstart-watch-file-refused"
 SILENCE_MIN_S: Final = 15.0
@@ -32,12 +33,14 @@ class SwitchedAlarm(Alarm):
 
 
 class Silence:
-    """An alarm that is on while any of ``reporters`` has reported nothing for ``limit_s``."""
+    """An alarm that is on while a reporter has reported nothing for as long as ``limits_s`` allows it."""
 
-    def __init__(self, name: str, reporters: Iterable[str], limit_s: float) -> None:
+    def __init__(self, name: str, limits_s: Mapping[str, float]) -> None:
         self.alarm = SwitchedAlarm(Rule(name, None, 0.0))
-        self.limit_s = limit_s
-        self._silent_s = dict.fromkeys(reporters, 0.0)
+        self.reason = ""
+        """Why nothing is reported, if that is known."""
+        self._limits_s = limits_s
+        self._silent_s = dict.fromkeys(limits_s, 0.0)
         self._never_heard = set(self._silent_s)
 
     def heard(self, reporter: str) -> None:
@@ -49,35 +52,42 @@ class Silence:
         """Advance the silence timers and fire or clear the alarm. After a restart, all must report before it clears."""
         for reporter in self._silent_s:
             self._silent_s[reporter] += passed_s
-        if silent := [reporter for reporter, silent_s in self._silent_s.items() if silent_s >= self.limit_s]:
-            yield from self.alarm.switch(True, now_s, f"no data from {shortened(silent)} for {span(self.limit_s)}")
+        silent = [reporter for reporter, silent_s in self._silent_s.items() if silent_s >= self._limits_s[reporter]]
+        if silent:
+            why = f"no data from {shortened(silent)} for {span(min(self._limits_s[reporter] for reporter in silent))}"
+            yield from self.alarm.switch(True, now_s, f"{why}: it {self.reason}" if self.reason else why)
         elif not self._never_heard:
             yield from self.alarm.switch(False, now_s, "data arrive again")
 
 
+def silence_limit_s(interval_s: float, grace_s: float) -> float:
+    """For how long probes may be missing. ``grace_s`` is how long one may take to be recorded."""
+    return max(SILENCE_MIN_S, MISSED * interval_s + grace_s)
+
+
 class Watchdog:
-    """Fires alarms when a canary or data source falls silent, or a rule crashes. ``grace_s`` is how long a probe may
-    take to be recorded; ``each`` is what ``zones`` are called. The alarms named in ``reported`` are switched by
-    :meth:`report`."""
+    """Fires alarms when a canary or data source falls silent, or a rule crashes.
+
+    ``zones`` and ``sources`` say for how long each may be silent; ``each`` is what zones are called. The alarms named
+    in ``reported`` are switched by :meth:`report`.
+    """
 
     def __init__(
         self,
         canaries: Iterable[str],
-        zones: Iterable[str],
+        zones: Mapping[str, float],
         *,
         each: str,
-        interval_s: float,
-        window_s: float,
-        grace_s: float,
-        sources: Iterable[str] = (),
+        sources: Mapping[str, float] | None = None,
         reported: Iterable[str] = (),
     ) -> None:
         self._each = each
-        limit_s = max(SILENCE_MIN_S, MISSED * interval_s + grace_s)
-        reporters = [*(f"canary {az}" for az in canaries), *(f"{each} {zone}" for zone in zones)]
-        self._canaries = Silence(SILENT, reporters, limit_s)
+        limits_s = {f"canary {az}": min(zones.values()) for az in canaries if zones}
+        limits_s |= {f"{each} {zone}": limit_s for zone, limit_s in zones.items()}
+        self._canaries = Silence(SILENT, limits_s)
         self._sources = {
-            name: Silence(SOURCE_SILENT + name, [f"source {name}"], MISSED * window_s + limit_s) for name in sources
+            name: Silence(SOURCE_SILENT + name, {f"source {name}": limit_s})
+            for name, limit_s in (sources or {}).items()
         }
         self._crashed = SwitchedAlarm(Rule(CRASHED, None, 0.0))
         self._ticked_s: float | None = None
@@ -93,9 +103,12 @@ class Watchdog:
         self._canaries.heard(f"canary {canary}")
         self._canaries.heard(f"{self._each} {zone}")
 
-    def read(self, source: str) -> None:
-        """Reset a data source's silence timer after it delivered counts for a window."""
-        self._sources[source].heard(f"source {source}")
+    def read(self, source: str, fault: str = "") -> None:
+        """Reset a data source's silence timer after a reading, unless that has a ``fault``."""
+        silence = self._sources[source]
+        silence.reason = fault
+        if not fault:
+            silence.heard(f"source {source}")
 
     def tick(self, now_s: float) -> list[AlarmChange]:
         """Advance all silence timers; return the alarms that fire or clear as a result."""

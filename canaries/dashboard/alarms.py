@@ -45,14 +45,20 @@ def alarms(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, A
 
 
 def history(state: PageState, now_s: float, *, watched: bool) -> list[dict[str, Any]]:
-    """Rows of the alarm history: when each alarm fired and for how long, newest first."""
+    """Rows of the alarm history: when each incident began and how long it lasted, newest first."""
 
     def lasted(firing: Firing) -> str:
+        if firing.lasted_s is not None:
+            return span(firing.lasted_s)
         if firing.cleared_s is not None:
             return span(firing.cleared_s - firing.fired_s)
         return "still firing" if watched else "end not seen"
 
     return [
-        {"name": firing.name, "fired": moment_of(state, firing.fired_s, now_s), "lasted": lasted(firing)}
+        {
+            "name": firing.name,
+            "fired": moment_of(state, firing.fired_s - firing.early_s, now_s),
+            "lasted": lasted(firing),
+        }
         for firing in reversed(state.firings)
     ]

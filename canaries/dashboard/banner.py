@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from canaries.alarms.evaluation import ZONE
-from canaries.dashboard.endpoints import EndpointsView
+from canaries.dashboard.endpoints import RECOVERING, EndpointsView
 from canaries.dashboard.own_system import DELAY_S, LATELY_S, route_cards
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.seconds import percentile_of
@@ -114,6 +114,9 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
         if all(alarm.name in state.watchdog_alarms for alarm in firing):
             return Banner("bad", "Alarm", own_sentence(firing), sentence(firing[0].why))
         firing = [alarm for alarm in firing if alarm.name not in state.watchdog_alarms]
+        if all(alarm.source for alarm in firing):
+            return Banner("bad", "Alarm", sentence(firing[0].why), f"{own_sentence(firing)} {causes}".strip())
+        firing = [alarm for alarm in firing if not alarm.source]
         said = own_sentence(firing) if state.own_alarms else alarm_sentence(firing)
         if not faults and lately.window.overall() == 1 and all(map(lately.window.of_zone, zones_of(state))):
             return Banner(
@@ -192,11 +195,17 @@ def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
     if endpoints.problems and endpoints.problems[0].tone == "bad":
         return worst_problem("Alarm", endpoints)
     # An outage that is just beginning matters more than a warning that has been on for days.
-    failing = [tile.title for tile in endpoints.sorted_tiles() if tile.tone == "warn" and tile.share not in (None, 1)]
-    if failing:
-        return Banner("warn", "Degraded", f"Probes fail at {shortened(failing)}.", "No critical alarm is on.")
+    warned = [tile for tile in endpoints.sorted_tiles() if tile.tone == "warn" and not tile.is_recovering]
+    if failing := [tile.title for tile in warned if tile.is_failing or tile.share not in (None, 1)]:
+        recovering = [tile.title for tile in endpoints.sorted_tiles() if tile.is_recovering]
+        more = f"Recovering: {shortened(recovering)}." if recovering else "No critical alarm is on."
+        return Banner("warn", "Degraded", f"Probes fail at {shortened(failing)}.", more)
+    if state.customers:
+        return of_customers(state)
     if endpoints.problems and endpoints.problems[0].tone == "warn":
-        return worst_problem("Warning", endpoints)
+        return worst_problem(RECOVERING if endpoints.problems[0].what == RECOVERING else "Warning", endpoints)
+    if unreadable := _unreadable_source(state):
+        return unreadable
     if titles["none"]:
         return Banner("warn", "No data", f"Nothing recent is known of {shortened(titles['none'])}.")
     if state.warnings:
@@ -206,6 +215,20 @@ def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
         word = "Silenced" if silenced else "Maintenance"
         return Banner("plain", word, f"Nobody is paged for {shortened(titles['quiet'])}.")
     return Banner("good", "All quiet", "Every endpoint answers its canaries.")
+
+
+def of_customers(state: PageState) -> Banner:
+    """The banner for customers whose requests fail without an alarm."""
+    first, *others = map(sentence, state.customers.values())
+    return Banner("warn", "Degraded", first, " ".join([*others[:1], "No alarm is on for that."]))
+
+
+def _unreadable_source(state: PageState) -> Banner | None:
+    for reading in state.readings:
+        if reading.problem:
+            said = f"Source {reading.source} {reading.problem}."
+            return Banner("warn", "No data", said, "Nothing is known of its customers.")
+    return None
 
 
 def worst_problem(word: str, endpoints: EndpointsView) -> Banner:
@@ -291,8 +314,12 @@ def unalarmed(state: PageState, lately: Lately) -> Banner:
         return Banner("warn", "Degraded", sentence("; ".join(silent[:3]) + more), "No alarm is on yet.")
     if (share := window.overall()) is not None and share < 0.999:
         return Banner("warn", "Degraded", f"{shown(share)} right answers to all canaries {when}.", "No alarm is on.")
+    if state.customers:
+        return of_customers(state)
     if down := Picture(state, lately.probes, window.end_s).ailing():
         return Banner("warn", "Degraded", f"No answer from {shortened(down)}.", "The canaries are unaffected.")
+    if unreadable := _unreadable_source(state):
+        return unreadable
     if untried := [az for az in zones_of(state) if window.of_zone(az) is None]:
         return Banner("warn", "No data", f"Nothing is known of {some(each, untried)} {when}.")
     if state.warnings:

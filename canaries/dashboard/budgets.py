@@ -27,8 +27,14 @@ def budget_rows(state: PageState) -> list[dict[str, Any]]:
     each = each_of(state)
     if kind_of(state) == "canaries":
         listed = most_spent(state.budgets, CARDS_MAX)
-        return [budget_row(one, f"{each} {one.az}" if one.az else f"{each}s together") for one in listed]
+        return [budget_row(one, _subject_of(one, each)) for one in listed]
     return [budget_row(game_day_budget(state), "zones together")] if state.probes else []
+
+
+def _subject_of(budget: ErrorBudget, each: str) -> str:
+    if budget.source:
+        return f"customers of {budget.az or budget.source}"
+    return f"{each} {budget.az}" if budget.az else f"{each}s together"
 
 
 def game_day_budget(state: PageState) -> ErrorBudget:
@@ -92,7 +98,7 @@ def source_row(reading: SourceReading, age_s: float) -> dict[str, str]:
     requests = reading.requests
     return {
         "name": reading.source,
-        "share": shown(requests.availability),
+        "share": shown(requests.availability) if requests.total or reading.problem else "no traffic",
         "tone": "none" if age_s > reading.window_s + LATE_S else tone_of(requests.availability),
         "when": f"in the {span(reading.window_s).removesuffix(' 00 s')} up to {ago(age_s)} ago",
         "requests": f"requests: {requests.total:,.0f}, server errors: {requests.server_error:,.0f}, "

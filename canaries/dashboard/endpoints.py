@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from canaries.alarms.evaluation import REGIONAL
+from canaries.alarms.health import SUCCESSES_AFTER_PARTIAL
 from canaries.alarms.watchdog import MISSED
+from canaries.config import SUCCESSES
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import local_time, zones_of
@@ -20,6 +23,8 @@ from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.state import AlarmState
 
 TONES: Final = ("bad", "warn", "none", "quiet", "good")
+RECOVERING: Final = "Recovering"
+CUSTOMERS: Final = "Customers fail"
 TOPICS: Final = {
     "data": "Data in danger",
     "availability": "Failing",
@@ -47,6 +52,9 @@ class Tile:
     caption: str = "not watched"
     quiet: str = ""
     """``maintenance`` or ``silence``, while one covers it."""
+    is_recovering: bool = False
+    is_failing: bool = False
+    """Whether its latest probe has failed."""
 
 
 @dataclass(slots=True)
@@ -96,10 +104,10 @@ class EndpointsView:
         for alarm in alarms:
             # The alarm on all endpoints together adds nothing to the alarm of the one that fails.
             if alarm.name != REGIONAL or not explained:
-                alike[self._tone(alarm), TOPICS.get(alarm.topic, "Alarm"), self._why(alarm)].append(alarm)
+                alike[self._tone(alarm), self._what(alarm), self._why(alarm)].append(alarm)
         problems = []
         for (tone, what, why), members in alike.items():
-            fired = members[0].since_wall
+            fired = members[0].began_wall
             since = f"{local_time(fired, self._now)} ({ago(max(0.0, self._now - fired))})"
             titles = {alarm.az: self.tiles[alarm.az].title for alarm in members if alarm.az in self.tiles}
             problems.append(Problem(tone, what, why, since, titles))
@@ -123,12 +131,34 @@ class EndpointsView:
         tile = self.tiles.get(alarm.az or "")
         if alarm.held or (tile and tile.quiet and alarm.topic != "data"):
             return "quiet"
-        return "warn" if alarm.severity == "warning" else "bad"
+        return "warn" if alarm.severity == "warning" or self._is_recovering(alarm) else "bad"
+
+    def _what(self, alarm: AlarmState) -> str:
+        if self._is_recovering(alarm):
+            return RECOVERING
+        return CUSTOMERS if alarm.source else TOPICS.get(alarm.topic, "Alarm")
+
+    def _is_recovering(self, alarm: AlarmState) -> bool:
+        """Whether what an alarm is about is well again, although the alarm has not cleared yet."""
+        if alarm.az not in self._state.last_probes or alarm.topic not in ("availability", "latency"):
+            return False
+        successes, prompt = self._state.in_a_row[alarm.az]
+        return (successes if alarm.topic == "availability" else prompt) >= self._needed(alarm)
+
+    def _needed(self, alarm: AlarmState) -> int:
+        """The good probes in a row that show a recovery. Where only some have failed, one shows nothing."""
+        share = alarm.shares[-1] if alarm.shares else None
+        if share is None or share == 0:
+            return len(self._state.services.steps.get(alarm.az or "", ())) or 1
+        return math.ceil(min(SUCCESSES_AFTER_PARTIAL, SUCCESSES / max(1 - share, 0.01)))
 
     def _rank(self, alarm: AlarmState) -> tuple[int, int, float]:
-        return TONES.index(self._tone(alarm)), [*TOPICS, alarm.topic].index(alarm.topic), alarm.since_wall
+        rank = len(TOPICS) + 1 if self._is_recovering(alarm) else [*TOPICS, alarm.topic].index(alarm.topic)
+        return TONES.index(self._tone(alarm)), rank, alarm.began_wall
 
     def _why(self, alarm: AlarmState) -> str:
+        if self._is_recovering(alarm):
+            return "the latest answers are good; the alarm clears if they stay so"
         if alarm.topic == "availability" and alarm.az in self._state.errors:
             return self._state.errors[alarm.az][1]
         return alarm.why or f"{alarm.name} fires"
@@ -147,6 +177,7 @@ class EndpointsView:
 
     def _fill(self, tile: Tile, alarm: AlarmState | None) -> None:
         tile.share, p99_ms = self._measure(tile.name)
+        tile.is_failing = tile.share is not None and tile.name in self._state.trouble.failing
         tile.tone, tile.figure, tile.caption = tone_of(tile.share), shown(tile.share), "right answers"
         if self._lately.window.of_zone(tile.name) is not None:
             tile.caption += f" in the last {self._lately.said}"
@@ -157,7 +188,9 @@ class EndpointsView:
         if alarm is None:
             return
         tile.tone = self._tone(alarm)
-        if alarm.topic == "latency":
+        if self._is_recovering(alarm):
+            tile.figure, tile.caption, tile.is_recovering = "recovering", "its alarm has not cleared yet", True
+        elif alarm.topic == "latency":
             tile.figure, tile.caption = milliseconds(p99_ms), "latency (p99)"
             if objective_ms := self._entries[tile.name].latency_ms:
                 tile.caption += f"; the objective is {milliseconds(objective_ms)}"

@@ -15,9 +15,9 @@ from pydantic import TypeAdapter, ValidationError
 from canaries.dashboard.budgets import budget_row
 from canaries.dashboard.words import DAY_S, HOUR_S
 from canaries.history.incidents import FailedProbe, read_failures, read_incidents
-from canaries.history.series import COARSE_S, FINE_S, KEPT_S
+from canaries.history.series import COARSE_S, FINE_S, KEPT_S, Uptime
 from canaries.history.uptime import copy_endpoint, scratch_database
-from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
+from canaries.rules.account import WindowTotals, seconds_watched, slices
 from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budget_of
 from canaries.rules.objective import DEFAULT, Objective
 
@@ -41,10 +41,13 @@ def history_of(run: Path, name: str, now: float, budgets: Sequence[ErrorBudget],
     charts = {}
     with suppress(sqlite3.Error), scratch_database() as db:  # the page says that it has no charts
         copy_endpoint(run / SERIES, name, now, db)
+        watched = seconds_watched(db, 0.0, window_s or COARSE_S)
+        uptime = _account(db, DEFAULT[0], watched)
         for key, (label, length_s, step_s) in RANGES.items():
             # Columns that are shorter than a window would show false gaps.
-            charts[key] = _chart(db, now, label, length_s, max(step_s, window_s))
-        budgets = budgets or _own_budgets(db, _objectives(run), name, now, window_s)
+            charts[key] = _chart(db, uptime, now, label, length_s, max(step_s, window_s))
+        shared = [objective for objective in _objectives(run) if not budgets and _applies(objective, name)]
+        budgets = budgets or [budget_of(one, name, _account(db, one, watched), now, {}, ()) for one in shared]
     return {
         "now": now,
         "charts": charts,
@@ -61,18 +64,30 @@ def _without_repeats(failures: Iterable[FailedProbe]) -> list[tuple[FailedProbe,
     return [(alike[0], len(alike)) for alike in series]
 
 
-def _chart(db: sqlite3.Connection, now: float, label: str, length_s: float, step_s: float) -> dict[str, Any]:
+def _chart(
+    db: sqlite3.Connection, account: WindowTotals, now: float, label: str, length_s: float, step_s: float
+) -> dict[str, Any]:
+    """``account`` has the endpoint's uptime. Only columns that are shorter than its slices go by probes."""
     end = math.ceil(now / step_s) * step_s
     period = {"begin": end - length_s, "end": end, "step": step_s}
     table = "fine" if length_s <= FINE_S else "coarse"
-    columns, all_sent, all_good = [], 0, 0
-    for index, sent, good, p50, p99 in db.execute(_COLUMNS.format(table=table), period):
+    probes = {index: rest for index, *rest in db.execute(_COLUMNS.format(table=table), period)}
+    width, columns = math.ceil(length_s / step_s), []
+    for index in range(width):
         begin = period["begin"] + index * step_s
-        columns.append({"x": index, "begin": begin, "share": good / sent, "p50": p50, "p99": p99 or 0.0})
-        all_sent += sent
-        all_good += good
-    uptime = all_good / all_sent if all_sent else None
-    return {**period, "label": label, "width": math.ceil(length_s / step_s), "columns": columns, "uptime": uptime}
+        sent, good, p50, p99 = probes.get(index, (0, 0, None, None))
+        share = _uptime(account, begin, begin + step_s) if step_s >= COARSE_S else None
+        if share is None and sent:
+            share = good / sent
+        if share is not None:
+            columns.append({"x": index, "begin": begin, "share": share, "p50": p50, "p99": p99 or 0.0})
+    uptime = _uptime(account, period["begin"], end)
+    return {**period, "label": label, "width": width, "columns": columns, "uptime": uptime}
+
+
+def _uptime(account: WindowTotals, begin: float, end: float) -> float | None:
+    totals = account.between(begin, end - 1)
+    return Uptime(totals.watched_s, totals.lost_s).share
 
 
 def _objectives(run: Path) -> Sequence[Objective]:
@@ -82,17 +97,14 @@ def _objectives(run: Path) -> Sequence[Objective]:
         return DEFAULT[:1]
 
 
-def _own_budgets(
-    db: sqlite3.Connection, objectives: Sequence[Objective], name: str, now: float, window_s: float
-) -> list[ErrorBudget]:
-    """Apply the availability objectives that an endpoint shares with others to its own probes, which ``db`` has."""
-    watched = seconds_watched(db, 0.0, lambda: window_s or COARSE_S)
-    budgets = []
-    for objective in objectives:
-        if objective.within is not None or (objective.az and name not in objective.az):
-            continue
-        account = WindowTotals()
-        for end, _, sent, share in slices(db, objective, 0.0):
-            account.add(end, Totals(watched[end], (1 - share) * watched[end], sent, (1 - share) * sent))
-        budgets.append(budget_of(objective, name, account, now, {}, ()))
-    return budgets
+def _account(db: sqlite3.Connection, objective: Objective, watched: dict[float, float]) -> WindowTotals:
+    """An objective's totals over the probes of the one endpoint that ``db`` has."""
+    account = WindowTotals()
+    for end, _, totals in slices(db, objective, 0.0, watched):
+        account.add(end, totals)
+    return account
+
+
+def _applies(objective: Objective, name: str) -> bool:
+    """Whether it is an objective on availability that an endpoint shares with others."""
+    return objective.within is None and objective.selection is None and name in (objective.az or [name])

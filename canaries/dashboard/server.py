@@ -37,7 +37,7 @@ from canaries.dashboard.words import FileSigns, each_of, local_time, zones_of
 from canaries.history.series import StoredStretch
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer
-from reports.phrases import ago
+from reports.phrases import ago, span
 from reports.render import layout
 from reports.render.picture.shares import milliseconds, shown, tone_of
 
@@ -86,7 +86,7 @@ class Board:
             lstrip_blocks=True,
         )
         self._environment.filters.update(
-            ago=ago, local_time=local_time, milliseconds=milliseconds, shown=shown, tone_of=tone_of
+            ago=ago, local_time=local_time, milliseconds=milliseconds, shown=shown, span=span, tone_of=tone_of
         )
 
     async def watch(self) -> None:

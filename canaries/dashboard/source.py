@@ -89,7 +89,7 @@ class Follower:
         """Update the state with what was written to the run's files since the last call."""
         self._read_plan()
         if self._has_changed(self.path / "canaries" / catalog.FILE):
-            self.state.catalog = catalog.read_catalog(self.path / "canaries") or self.state.catalog
+            self.state.take_catalog(catalog.read_catalog(self.path / "canaries") or self.state.catalog)
         if not self.state.read_wall:
             # Canaries move a full log aside, and with it the history of their alarms.
             with closing(Tail(self.path / "events.1.jsonl", LAST_BYTES)) as earlier:

@@ -90,6 +90,8 @@ class PageState(SystemState):
     """Endpoints at which they are not allowed to write."""
     unreached: dict[str, str] = field(default_factory=dict)
     """Receivers whose last notification failed, and why."""
+    customers: dict[str, str] = field(default_factory=dict)
+    """By source, whose requests fail now."""
     troubles: dict[str, str] = field(default_factory=dict)
     """What each node that is asked for its status last said of its health."""
     partitions: dict[str, Any] | None = None
@@ -98,6 +100,9 @@ class PageState(SystemState):
     urls: dict[str, str] = field(default_factory=dict)
     """By the endpoint's zone."""
     last_probes: dict[str, tuple[float, Probe]] = field(default_factory=dict)  # with the time at which each was sent
+    in_a_row: dict[str, tuple[int, int]] = field(default_factory=dict)
+    """Each endpoint's latest probes that were good, and its latest right answers that met its objective of latency."""
+    objectives_ms: dict[str, float] = field(default_factory=dict)
     log: deque[tuple[float, str, str]] = field(default_factory=lambda: deque(maxlen=LOG_MAX))
     probes: int = 0
     probes_failed: int = 0
@@ -150,11 +155,24 @@ class PageState(SystemState):
         if az not in self.urls or probe.endpoint != self.last_probes[az][1].endpoint:
             self.urls[az] = re.sub(r"(?<=//).*@|\?.*", "", probe.endpoint)  # either part may hold a secret
         self.last_probes[az] = (t, probe)
+        self._count_in_a_row(probe)
         self.trouble.take(probe)
         self.probes += 1
         self.probes_failed += not right
         self.first_probe_s, self.last_probe_s = min(t, self.first_probe_s), max(t, self.last_probe_s)
         self.t = max(self.t, t + probe.ms / 1000)
+
+    def _count_in_a_row(self, probe: Probe) -> None:
+        good, prompt = self.in_a_row.get(probe.endpoint_az, (0, 0))
+        limit_ms = self.objectives_ms.get(probe.endpoint_az) or min(self.limits_ms, default=0.0)
+        if probe.good:
+            self.in_a_row[probe.endpoint_az] = good + 1, prompt + 1 if probe.ms <= limit_ms else 0
+        else:
+            self.in_a_row[probe.endpoint_az] = 0, 0
+
+    def take_catalog(self, catalog: Catalog) -> None:
+        self.catalog = catalog
+        self.objectives_ms = {entry.name: entry.latency_ms for entry in catalog.endpoints if entry.latency_ms}
 
     def take_load(self, az: str, line: Mapping[str, Any], start_boot_s: float) -> None:
         """Add one second of load statistics from ``load/<az>.jsonl`` to the state; ignore other lines."""
@@ -203,7 +221,7 @@ class PageState(SystemState):
             self.again = str(event.get("again") or self.again)
             # The same directory may go on with canaries that were started again.
             self.ended = self.reason = ""
-            self.unreached = {}
+            self.unreached, self.customers = {}, {}
             self._say(t, "run", "begun" if t < 1 else "begun again")
         else:
             self.ended, self.reason = str(event.get("ended", "completed")), str(event.get("reason") or "")
@@ -282,6 +300,9 @@ class PageState(SystemState):
                 for name in ("watchdog_alarms", "warnings", "never_firing", "read_only")
             )
 
+    def _customers(self, t: float, event: Mapping[str, Any]) -> None:
+        self.customers = {str(source): str(text)[:500] for source, text in dict(event["failing"]).items()}
+
     def _probe(self, t: float, event: Mapping[str, Any]) -> None:
         result = f"{event.get('value')} {'holds' if event.get('ok') else 'FAILS'}"
         self._say(t, "steady state", f"{event.get('query')} {'has no data' if event.get('no_data') else result}")
@@ -324,6 +345,7 @@ _HANDLERS = {
     "alerts": PageState._alerts,
     "incident": PageState._incident,
     "canaries": PageState._canaries,
+    "customers": PageState._customers,
     "notify": PageState._notify,
     "probe": PageState._probe,
     "note": PageState._note,

@@ -38,6 +38,7 @@ from canaries.config import (
     EXIT_CONFIG,
     EXIT_FAILED,
     EXIT_OK,
+    RARE_S,
     RENEWED,
     CanaryConfig,
     CanaryConfigError,
@@ -48,13 +49,14 @@ from canaries.dynamodb.identification import ABOUT, QUESTION, is_from_dynamodb, 
 from canaries.dynamodb.plan import Round, Rounds
 from canaries.dynamodb.probing import ProbeRecorder
 from canaries.owner import OwnerWatch
+from canaries.stalls import Stalls, corrected
 from loadgen.address import Address, Timeouts
 from loadgen.dynamodb.aws_credentials import THROW_AWAY
 from loadgen.dynamodb.client import Connection, LoadClient, MaybeSent, NotSent, perform
 from loadgen.dynamodb.table import NOT_DYNAMODB
 from loadgen.fleet import Credentials
 from reports.rundir.clock import boot_s
-from reports.rundir.probes import ProbeLog
+from reports.rundir.probes import Probe, ProbeLog
 
 SPREAD_S = 1.0
 """Rounds of one interval are staggered over this time, so that queueing does not inflate latencies."""
@@ -100,6 +102,14 @@ class Canary(ProbeRecorder):
         self._visits: Counter[int] = Counter()
         self._stopped = Event()
         self._running = Group()
+        self._stalls: Stalls | None = None
+
+    def take(self, probe: Probe) -> None:
+        if counted := corrected(probe, self._stalls.since(probe.boot) if self._stalls else 0.0):
+            super().take(counted)
+
+    def _record_stall(self, seconds: float) -> None:
+        self.record.append({"event": "stall", "boot": boot_s(), "seconds": seconds})
 
     def _signers_with(self, credentials: Credentials) -> list[Signer]:
         access, secret, token = credentials.access_key, credentials.secret_key, credentials.session_token
@@ -120,6 +130,9 @@ class Canary(ProbeRecorder):
             by_interval[endpoint.interval_s or config.interval_s].append(rounds)
         if config.owner:
             gevent.spawn(self._heed)
+        if config.is_left_running:
+            self._stalls = Stalls(self._record_stall, boot_s)
+            gevent.spawn(self._stalls.keep_beating, gevent.sleep)
         gevent.joinall([gevent.spawn(self._keep_time, *schedule) for schedule in by_interval.items()], raise_error=True)
         limit_s = max(config.timeouts.attempt_s, *(endpoint.limit_s for endpoint in config.endpoints))
         self._running.join(timeout=limit_s + 0.5)
@@ -128,6 +141,8 @@ class Canary(ProbeRecorder):
         # Turns are counted on the boot clock, which all canaries of a machine share: every endpoint is tried in every
         # interval, by one canary after the other.
         turn = math.ceil(boot_s() / interval_s)
+        if interval_s > RARE_S:
+            turn -= 1
         while not self._stopped.wait(max(0.0, turn * interval_s - boot_s())):
             for at, rounds in enumerate(series):
                 due_s = turn * interval_s + min(interval_s, SPREAD_S) * at / len(series)

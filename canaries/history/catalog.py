@@ -33,6 +33,9 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Its objective, if it has one."""
     targets: str = ""
     """The target file whose game days disturb it."""
+    failures: int | None = None
+    """So many in a row fire its alarm, if the user has chosen a number."""
+    has_windows: bool = True
 
 
 class QuietPeriod(msgspec.Struct, frozen=True, kw_only=True):

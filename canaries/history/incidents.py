@@ -5,12 +5,13 @@ The event log and the probe log are rotated within minutes of a large outage, so
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 from canaries.history.catalog import Severity
-from canaries.history.series import Database, select
+from canaries.history.series import Database, columns_of, select
 
 FILE: Final = "incidents.sqlite"
 ALARMS_KEPT: Final = 200
@@ -23,6 +24,7 @@ Topic = Literal["availability", "latency", "data", "certificate", "monitor"]
 _SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS alarms (
   endpoint TEXT, fired REAL, name TEXT, topic TEXT, severity TEXT, why TEXT, cleared REAL,
+  first_failure REAL, recovery REAL, is_partial INTEGER DEFAULT 0,
   PRIMARY KEY (endpoint, fired, name)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS failures (
   endpoint TEXT, at REAL, operation TEXT, error TEXT, status INTEGER, answer TEXT,
@@ -30,6 +32,15 @@ CREATE TABLE IF NOT EXISTS failures (
 CREATE INDEX IF NOT EXISTS firing ON alarms (name) WHERE cleared IS NULL;
 CREATE INDEX IF NOT EXISTS ended ON alarms (cleared) WHERE cleared IS NOT NULL;
 """
+_ADD_TIMES: Final = """
+BEGIN;
+ALTER TABLE alarms ADD COLUMN first_failure REAL;
+ALTER TABLE alarms ADD COLUMN recovery REAL;
+ALTER TABLE alarms ADD COLUMN is_partial INTEGER DEFAULT 0;
+COMMIT;
+"""
+_REVISE: Final = """UPDATE alarms SET cleared = :cleared, first_failure = :first_failure, recovery = :recovery,
+  is_partial = :is_partial WHERE name = :name AND cleared IS NULL"""
 _DROP_ALARMS: Final = f"""DELETE FROM alarms WHERE endpoint = ?1 AND cleared IS NOT NULL AND fired NOT IN (
   SELECT fired FROM alarms WHERE endpoint = ?1 ORDER BY fired DESC LIMIT {ALARMS_KEPT})"""
 _DROP_FAILURES: Final = f"""DELETE FROM failures WHERE endpoint = ?1 AND at NOT IN (
@@ -47,6 +58,20 @@ class Incident(NamedTuple):
     severity: Severity
     why: str
     cleared: float | None = None
+    first_failure: float | None = None
+    recovery: float | None = None
+    """Neither is known of incidents that an earlier release has stored, nor of those on the monitor."""
+    is_partial: bool = False
+    """Whether only some of the probes failed."""
+
+    @property
+    def began(self) -> float:
+        return self.first_failure or self.fired
+
+    @property
+    def ended(self) -> float | None:
+        """None while its alarm fires."""
+        return self.cleared and max(self.began, self.recovery or self.cleared)
 
 
 class FailedProbe(NamedTuple):
@@ -67,14 +92,20 @@ class Incidents(Database):
     def __init__(self, directory: Path) -> None:
         super().__init__(directory / FILE, _SCHEMA)
 
+    def _migrate(self, db: sqlite3.Connection) -> None:
+        columns = columns_of(db, "alarms")
+        if columns and "recovery" not in columns:
+            db.executescript(_ADD_TIMES)
+
     def add_alarm(self, incident: Incident) -> None:
         """Record that an alarm fires, unless that is known."""
         if not self._db.execute("SELECT 1 FROM alarms WHERE name = ? AND cleared IS NULL", [incident.name]).fetchone():
-            self._db.execute("REPLACE INTO alarms VALUES (?, ?, ?, ?, ?, ?, ?)", incident)
+            self._db.execute("REPLACE INTO alarms VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", incident)
             self._db.execute(_DROP_ALARMS, [incident.endpoint])
 
-    def clear_alarm(self, name: str, at: float) -> None:
-        self._db.execute("UPDATE alarms SET cleared = ? WHERE name = ? AND cleared IS NULL", [at, name])
+    def revise_alarm(self, incident: Incident) -> None:
+        """Record the times of an alarm that fires, or has just cleared."""
+        self._db.execute(_REVISE, incident._asdict())
 
     def add_failures(self, failures: Sequence[FailedProbe]) -> None:
         with self._transaction() as db:

@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final
 
-from blackstart._shared.web.tls_settings import tls_of
 from canaries.alarms.availability import Window
 from canaries.config import Endpoint
 from canaries.history.phases import RecentPhases
-from canaries.sources.api import Access
 from canaries.sources.counts import CANARIES, Counts, Labels, SourceReading, Span
-from canaries.sources.histories import Histories
-from canaries.sources.prometheus import Prometheus
-from canaries.sources.readers import Readers, Source
-from canaries.sources.store import FILE, Store
+from canaries.sources.feed import Fed, Feed
+from canaries.sources.opening import opened
+from canaries.sources.routers import NO_ROUTERS, RouterMetrics
+from canaries.sources.store import FILE, Store, read_position
 from canaries.watch.source import SecondSource
 
-CLOSE_S: Final = 3.0
 COUNT_BYTES: Final = 300
 
 
@@ -28,6 +25,7 @@ class Overview:
     """Stores the request counts of canaries and other sources in ``directory``. ``table`` is the endpoints' default.
 
     ``write`` performs each write, or puts it off; it is also given the bytes of memory that the write holds.
+    ``routers`` are those of the watched cluster.
     """
 
     def __init__(
@@ -37,54 +35,84 @@ class Overview:
         table: str,
         sources: Iterable[SecondSource] = (),
         write: Callable[[Callable[[], object], int], object] = lambda write, size: write(),
+        routers: RouterMetrics = NO_ROUTERS,
     ) -> None:
         self.phases = RecentPhases()
         self.newest: dict[str, SourceReading] = {}
+        """Each source's last whole window. Before the first, and after a problem, it is the one that is filling."""
+        self.sources = {source.name: source for source in sources}
         self._table = table
         self._write = write
         self.watch(endpoints)
         self._store = Store(directory / FILE)
-        opened = {source.name: _opened(source) for source in sources}
-        self.sources = tuple(opened)
-        self._readers = Readers(opened)
+        self._opened = {
+            name: opened(source, routers, read_position(self._store.path, name))
+            for name, source in self.sources.items()
+        }
+        self._feed: Feed | None = None
+        self._whole: set[str] = set()
 
     def watch(self, endpoints: Iterable[Endpoint]) -> None:
         """Go on with these endpoints, and forget all others."""
         self._labels = {one.az: Labels(one.service, _table_of(one, self._table), one.zone, one.az) for one in endpoints}
         self.phases.keep_only(self._labels)
 
+    def begin(self, begin_s: float, window_s: float, steps_s: dict[str, float]) -> None:
+        """Start to read the sources, each in steps of its own, with the canaries' first window."""
+        tables = {labels.table for labels in self._labels.values() if labels.table}
+        self._feed = Feed(self._opened, self.sources, steps_s, begin_s, window_s, tables)
+
     def add(self, window: Window, end_wall: float) -> None:
-        """Store a window of the canaries, and ask the other sources about the same time."""
+        """Store a window of the canaries."""
         span, counts = Span(window.begin_s, window.end_s, end_wall), Counts()
         counts.labels_max = math.inf  # the watch file limits them
         for (endpoint, op, result), count in window.results.items():
             labels = self._labels.get(endpoint) or Labels(endpoint=endpoint)  # it was removed during the window
             counts.add(labels._replace(operation=op), result, count)
-        self._keep(span.reading(CANARIES, counts))
-        self._readers.ask(span)
+        self.newest[CANARIES] = span.reading(CANARIES, counts)
+        self._keep(self.newest[CANARIES])
 
-    def look(self) -> list[SourceReading]:
-        """Store and return the readings that the other data sources have delivered since the last call."""
-        return [self._keep(reading) for reading in self._readers.readings()]
+    def look(self, now_s: float, booted: float, in_maintenance: Collection[str] = ()) -> list[Fed]:
+        """Ask the sources for what is due, and store and return what they have delivered since the last call.
+
+        ``booted`` is the Unix time of 0 on the boot clock.
+        """
+        if self._feed is None:
+            return []
+        self._feed.ask(now_s, booted)
+        return self._collect(self._feed, in_maintenance)
+
+    def finish(self, now_s: float, booted: float, in_maintenance: Collection[str] = ()) -> None:
+        """Store what the sources have counted up to now, if they answer soon, and stop reading them."""
+        feed, self._feed = self._feed, None
+        if feed is not None:
+            feed.close(now_s, booted)
+            self._collect(feed, in_maintenance)
 
     def close(self) -> None:
-        """Wait briefly for pending source readings, store them, and close the database."""
-        self._readers.close(CLOSE_S)
-        self.look()
+        self.finish(-math.inf, 0.0)
         self._store.close()
 
-    def _keep(self, reading: SourceReading) -> SourceReading:
-        self._write(partial(self._store.add, reading), COUNT_BYTES * (1 + len(reading.counts)))
-        self.newest[reading.source] = reading
-        return reading
+    def _collect(self, feed: Feed, in_maintenance: Collection[str]) -> list[Fed]:
+        delivered = list(feed.readings())
+        for fed in delivered:
+            name, stored = fed.stored.source, fed.stored
+            if fed.stored.problem:
+                self._whole.discard(name)
+            elif fed.ends_window:
+                self._whole.add(name)
+            if fed.ends_window or name not in self._whole:
+                self.newest[name] = fed.window
+            if name in in_maintenance:
+                stored = stored._replace(counts=Counts())
+                stored.counts.position = fed.stored.counts.position
+            self._keep(stored)
+        return delivered
+
+    def _keep(self, reading: SourceReading) -> None:
+        write = partial(self._store.add, reading, self.newest[reading.source])
+        self._write(write, COUNT_BYTES * (1 + len(reading.counts)))
 
 
 def _table_of(endpoint: Endpoint, default: str) -> str:
     return "" if endpoint.steps else endpoint.table or default
-
-
-def _opened(source: SecondSource) -> Source:
-    if source.prometheus is not None:
-        access = Access(source.tenant, tls_of(source.tls), source.use_proxy)
-        return Prometheus(source.prometheus, source.query, source.authorization_file, access=access).count
-    return Histories(Path(source.histories or "").expanduser()).count

@@ -13,8 +13,9 @@ import math
 import re
 import sqlite3
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -52,6 +53,33 @@ ADD_TIMED: Final = """
 INSERT INTO {name}_within VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
   sent = sent + excluded.sent, good = good + excluded.good
 """
+UPTIME_SCHEMA: Final = """
+CREATE TABLE IF NOT EXISTS uptime (
+  end REAL NOT NULL, zone TEXT NOT NULL, watched_s REAL NOT NULL, lost_s REAL NOT NULL,
+  PRIMARY KEY (end, zone)) WITHOUT ROWID
+"""
+"""Of endpoints, for each five minutes. Before its first row, and for a cluster's zones, there are only counts."""
+_NEWEST: Final = "SELECT end FROM coarse WHERE end <= ? ORDER BY end DESC LIMIT 1"
+ADD_UPTIME: Final = """
+INSERT INTO uptime VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET
+  watched_s = watched_s + excluded.watched_s, lost_s = lost_s + excluded.lost_s
+"""
+
+
+@dataclass(slots=True)
+class Uptime:
+    """The seconds for which something was watched, and those of them for which it was unavailable."""
+
+    watched_s: float = 0.0
+    lost_s: float = 0.0
+
+    def add(self, watched_s: float, lost_s: float) -> None:
+        self.watched_s += watched_s
+        self.lost_s += lost_s
+
+    @property
+    def share(self) -> float | None:
+        return max(0.0, 1 - self.lost_s / self.watched_s) if self.watched_s else None
 
 
 class StoredStretch(NamedTuple):
@@ -117,9 +145,20 @@ class Series(Database):
     """Stores the canaries' windows in a SQLite database of bounded size. ``wall`` returns Unix seconds."""
 
     def __init__(self, path: Path, wall: Callable[[], float] = time.time) -> None:
-        super().__init__(path, ";".join(text.format(name=name) for text in (SCHEMA, TIMED_SCHEMA) for name in TABLES))
+        counts = [text.format(name=name) for text in (SCHEMA, TIMED_SCHEMA) for name in TABLES]
+        super().__init__(path, ";".join([*counts, UPTIME_SCHEMA]))
         self._wall = wall
         self._pruned = 0.0
+        self._counted_until = 0.0
+        """The end of the last five minutes that an earlier release has begun. They keep going by counts."""
+        if not select(path, "SELECT 1 FROM uptime LIMIT 1"):
+            self._counted_until = max([0.0, *(end for (end,) in select(path, _NEWEST, block_of(wall())))])
+
+    def add_uptime(self, uptimes: Mapping[tuple[float, str], Uptime]) -> None:
+        """Add seconds of uptime, by the end of their five minutes and by endpoint."""
+        rows = [(*key, one.watched_s, one.lost_s) for key, one in uptimes.items() if key[0] > self._counted_until]
+        with self._transaction() as db:
+            db.executemany(ADD_UPTIME, rows)
 
     def add(self, window: Window, end_wall: float) -> None:
         """Store an evaluated window's probe counts and latencies. ``end_wall`` is its end, in Unix seconds."""
@@ -138,6 +177,7 @@ class Series(Database):
                 self._pruned = block
                 self._prune("fine", math.ceil(FINE_S / (window.end_s - window.begin_s)))
                 self._prune("coarse", BLOCKS_KEPT)
+                keep_newest(self._db, "uptime", BLOCKS_KEPT)
 
     @property
     def oldest(self) -> float:
@@ -176,7 +216,7 @@ class Series(Database):
 
     def take_over(self, earlier: Path, name: str) -> None:
         """Add the windows of another series, unless those of this ``name`` have been added."""
-        statements = []
+        statements = [("uptime", selecting(ADD_UPTIME, "* FROM earlier.uptime"))]
         for table in TABLES:
             for source, statement in ((table, ADD), (f"{table}_within", ADD_TIMED)):
                 statements.append((source, selecting(statement.format(name=table), f"* FROM earlier.{source}")))
@@ -236,6 +276,14 @@ def keep_newest(db: sqlite3.Connection, table: str, windows: int) -> None:
     # Not as a subquery: there, some versions of SQLite answer with the last row that OFFSET skipped.
     newest_to_go = db.execute(f"SELECT DISTINCT end FROM {table} ORDER BY end DESC LIMIT 1 OFFSET ?", (windows,))
     db.executemany(f"DELETE FROM {table} WHERE end <= ?", newest_to_go.fetchall())
+
+
+def timed_from(db: sqlite3.Connection) -> float:
+    """The end of a series' first five minutes with uptime; infinite if it has none."""
+    if not columns_of(db, "uptime"):
+        return math.inf
+    ((end,),) = db.execute("SELECT min(end) FROM uptime")
+    return math.inf if end is None else float(end)
 
 
 def columns_of(db: sqlite3.Connection, table: str) -> list[str]:

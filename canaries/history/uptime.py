@@ -7,6 +7,7 @@ each: 10,000 steps for 35 days, however many endpoints there are.
 from __future__ import annotations
 
 import json
+import math
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection
@@ -14,9 +15,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from canaries.alarms.availability import Count
 from canaries.config import CANARY
-from canaries.history.series import COARSE_S, KEPT_S, block_of
+from canaries.history.series import COARSE_S, KEPT_S, Uptime, block_of, timed_from
 
 DAY_S: Final = 86400
 DAYS: Final = round(KEPT_S / DAY_S)
@@ -29,7 +29,19 @@ WITH RECURSIVE times(at) AS (
   SELECT min(end) FROM series.{table} WHERE end > :begin
   UNION ALL SELECT (SELECT min(end) FROM series.{table} WHERE end > at) FROM times WHERE at < :end)
 SELECT {columns} FROM times CROSS JOIN series.{table} AS stored
-WHERE at <= :end AND end = at AND canary = :canary AND zone IN (SELECT value FROM json_each(:names))
+WHERE at <= :end AND end = at {of_canary} AND zone IN (SELECT value FROM json_each(:names))
+"""
+
+
+def _rows(table: str, columns: str) -> str:
+    of_canary = "" if table == "uptime" else "AND canary = :canary"
+    return _ROWS.format(table=table, columns=columns, of_canary=of_canary)
+
+
+_TIMED: Final = f"{_rows('uptime', 'zone, total(watched_s), total(lost_s)')} GROUP BY zone"
+_COUNTED: Final = f"""
+SELECT zone, count(*) * {COARSE_S}, total(1 - share) * {COARSE_S} FROM (
+  {_rows("coarse", "zone, total(good) / sum(sent) AS share")} AND sent > 0 GROUP BY end, zone) GROUP BY zone
 """
 
 
@@ -43,30 +55,33 @@ def scratch_database() -> closing[sqlite3.Connection]:
 
 
 def copy_endpoint(series: Path, name: str, now: float, scratch: sqlite3.Connection) -> None:
-    """Fill a scratch database with one endpoint's tables ``fine`` and ``coarse``. Raises :class:`sqlite3.Error`."""
+    """Fill a scratch database with one endpoint's tables of a series. Raises :class:`sqlite3.Error`."""
     attach(scratch, series)
     values = {"begin": now - KEPT_S, "end": block_of(now), "canary": CANARY, "names": json.dumps([name])}
-    for table in ("fine", "coarse"):
-        scratch.execute(f"CREATE TABLE main.{table} AS {_ROWS.format(table=table, columns='stored.*')}", values)
+    tables = ["fine", "coarse"] if timed_from(scratch) == math.inf else ["fine", "coarse", "uptime"]
+    for table in tables:
+        scratch.execute(f"CREATE TABLE main.{table} AS {_rows(table, 'stored.*')}", values)
 
 
 class DailyUptime:
-    """The probe counts of some endpoints by UTC day. After the first time, only the newest periods are read."""
+    """The uptime of some endpoints by UTC day. After the first time, only the newest periods are read."""
 
     def __init__(self, series: Path) -> None:
+        self.timed_from = math.inf
+        """Before the five minutes that end then, only probes were counted: each period is taken as watched."""
         self._series = series
-        self._settled: dict[str, dict[int, Count]] = {}
+        self._settled: dict[str, dict[int, Uptime]] = {}
         self._settled_until = 0.0
-        self._recent: dict[str, dict[int, Count]] = {}
+        self._recent: dict[str, dict[int, Uptime]] = {}
 
-    def count(self, name: str, day: int) -> Count:
-        """The probes of an endpoint on a day, which is counted from 1970."""
-        settled = self._settled.get(name, {}).get(day) or Count()
-        recent = self._recent.get(name, {}).get(day) or Count()
-        return Count(settled.sent + recent.sent, settled.good + recent.good)
+    def of(self, name: str, day: int) -> Uptime:
+        """That of an endpoint on a day, which is counted from 1970."""
+        settled = self._settled.get(name, {}).get(day) or Uptime()
+        recent = self._recent.get(name, {}).get(day) or Uptime()
+        return Uptime(settled.watched_s + recent.watched_s, settled.lost_s + recent.lost_s)
 
     def catch_up(self, names: set[str], now: float) -> None:
-        """Read what is new. Raises :class:`sqlite3.Error`, and then keeps the counts as they were."""
+        """Read what is new. Raises :class:`sqlite3.Error`, and then keeps the figures as they were."""
         first_day = int(now // DAY_S) - DAYS + 1
         oldest, until = first_day * DAY_S, block_of(now) - SETTLED_S
         known = names & self._settled.keys()
@@ -74,27 +89,31 @@ class DailyUptime:
             known = set()
         with scratch_database() as db:
             attach(db, self._series)
+            self.timed_from = timed_from(db)
             settled = self._read(db, names - known, oldest, until)
             settled |= self._read(db, known, max(oldest, self._settled_until), until)
             self._recent = self._read(db, names, until, block_of(now))
         for name in known:
-            for day, count in self._settled[name].items():
+            for day, uptime in self._settled[name].items():
                 if day >= first_day:
-                    settled[name][day].sent += count.sent
-                    settled[name][day].good += count.good
+                    settled[name][day].add(uptime.watched_s, uptime.lost_s)
         self._settled, self._settled_until = settled, until
 
     def _read(
         self, db: sqlite3.Connection, names: Collection[str], begin: float, end: float
-    ) -> dict[str, dict[int, Count]]:
-        if not names:
-            return {}
-        counts: dict[str, dict[int, Count]] = {name: defaultdict(Count) for name in names}
-        query = _ROWS.format(table="coarse", columns="zone, sum(sent), sum(good)")
-        # Day by day, so that SQLite has little to sort.
-        for day in range(int(begin // DAY_S), int(end // DAY_S) + 1):
-            period = {"begin": max(begin, day * DAY_S), "end": min(end, (day + 1) * DAY_S)}
-            rows = db.execute(f"{query} GROUP BY zone", {**period, "canary": CANARY, "names": json.dumps(list(names))})
-            for name, sent, good in rows:
-                counts[name][day] = Count(sent, good)
-        return counts
+    ) -> dict[str, dict[int, Uptime]]:
+        uptimes: dict[str, dict[int, Uptime]] = {name: defaultdict(Uptime) for name in names}
+        counted_until = self.timed_from - COARSE_S
+        chosen = {"canary": CANARY, "names": json.dumps(list(names))}
+        for query, since, until in (
+            (_COUNTED, begin, min(end, counted_until)),
+            (_TIMED, max(begin, counted_until), end),
+        ):
+            if not names or since >= until:
+                continue
+            # Day by day, so that SQLite has little to sort.
+            for day in range(int(since // DAY_S), int(until // DAY_S) + 1):
+                period = {"begin": max(since, day * DAY_S), "end": min(until, (day + 1) * DAY_S)}
+                for name, watched_s, lost_s in db.execute(query, period | chosen):
+                    uptimes[name][day].add(watched_s, lost_s)
+        return uptimes

@@ -71,7 +71,7 @@ def _one(name: str, labels: dict[str, str], values: Sequence[float]) -> dict[str
 def _wanted(file: RulesFile, case: Case) -> Iterator[dict[str, Any]]:
     """Yield promtool assertions of the alerts that a test case expects before and after each state change."""
     zones = sorted({place.split("/")[0] for place in case.availability})
-    for rule in file.rules:
+    for rule in file.about_canaries:
         states = {}
         for name, places in places_of(rule, zones):
             az = places[0] if len(places) == 1 else ""

@@ -31,6 +31,10 @@ SEEN_S: Final = 3600.0
 GONE_S: Final = 300.0
 """An alarm of canaries that have gone ends after this time; the alarm that they are silent goes on."""
 GAME_DAYS: Final = "The label 'game_day' is missing: Prometheus does not know which faults are practice."
+BUILT_IN: Final = (
+    "Windows are all that these rules know: the canaries' own alarms for failures in a row, for endpoints with a "
+    "window of their own, and for sources are in the metric blackstart_alarm_firing."
+)
 TAKEN: Final = ("alarm", "rule", "job", "instance")
 """Labels that alarms have in Prometheus without the user's doing."""
 ANY: Final = "*"
@@ -70,14 +74,15 @@ def exported(file: RulesFile, window_s: float, document: Document | None = None)
         raise DocumentError(document.name, in_order(problems))
     made: dict[str, list[Rule]] = {}
     rules: list[dict[str, Any]] = []
-    for rule in file.rules:
+    for rule in file.about_canaries:
         made[rule.alert] = alarms_of(rule, [ANY], window_s, made)
         rules += _Translation(rule, made[rule.alert][0], window_s, file).rules()
     groups = [
         {"name": "blackstart-alarms", "interval": duration(window_s), "rules": rules},
         {"name": "blackstart-watching", "rules": [*_watching(window_s), *_unmeasured(file)]},
     ]
-    return Exported({"groups": groups}, (GAME_DAYS, *(line for rule in file.rules for line in _differs(rule))))
+    differences = [line for rule in file.about_canaries for line in _differs(rule)]
+    return Exported({"groups": groups}, (GAME_DAYS, BUILT_IN, *differences))
 
 
 def labels_of(rule: AlertRule, az: str = "{{ $labels.az }}") -> dict[str, str]:

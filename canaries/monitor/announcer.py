@@ -2,31 +2,38 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from canaries.alarms.board import AlarmBoard, alarm_of, own_alarm_of
+from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import REGIONAL, ZONE, AlarmChange, Composite, RefusalRule, Rule, SlowRule
+from canaries.alarms.events import alarm_of, own_alarm_of
+from canaries.alarms.traffic import ServiceRule
 from canaries.conditions import ConditionRule
-from canaries.history.catalog import Entry
+from canaries.config import SUCCESSES
+from canaries.history.catalog import Entry, Severity
 from canaries.history.incidents import Incident, Incidents, Topic
 from canaries.monitor.canary_run import CanaryRun, unfinished
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
+from canaries.monitor.outages import LINGER_S, Outages, Witness
 from canaries.notify.labelling import labels_of, severity_of
 from canaries.trouble import Trouble
-from reports.phrases import latency, percent, shortened
+from reports.phrases import latency, percent, period, shortened
 
 Fields = dict[str, Any]
 PAGE_DELAY_MAX_S = 60.0
+REVIEW_MARGIN_S = 2.0
+AFTERMATH_S = 120.0
+"""For so long after a silence, a source's alarm may still be about it."""
 
 
 class Announcer:
     """Announces the changes of alarms as events and incidents, and holds back those that are to page nobody.
 
-    ``say`` prints a line in a style; ``now`` gives Unix seconds. :meth:`watch` comes first.
+    ``say`` prints a line in a style. ``now_s`` is the boot clock, and ``wall_of`` turns its times into Unix seconds.
+    :meth:`watch` comes first.
     """
 
     def __init__(
@@ -36,14 +43,17 @@ class Announcer:
         excuses: Excuses,
         trouble: Trouble,
         say: Callable[[str, str], None],
-        now: Callable[[], float] = time.time,
+        now_s: Callable[[], float],
+        wall_of: Callable[[float], float],
     ) -> None:
         self._run = canary_run
         self._incidents = incidents
         self._excuses = excuses
         self._trouble = trouble
         self._say = say
-        self._now = now
+        self._now_s = now_s
+        self._wall_of = wall_of
+        self._outages = Outages()
         self.firing: dict[str, Incident] = {}
         self.held: dict[str, Fields] = {}
         """The events of the alarms that fire without a page."""
@@ -51,21 +61,30 @@ class Announcer:
 
     def watch(self, board: AlarmBoard) -> None:
         self._board = board
-        self._rules = {alarm.rule.name: alarm.rule for alarm in board.alarms}
+        self._rules = {alarm.rule.name: alarm.rule for alarm in board.all_alarms()}
         self._own = {alarm.rule.name for alarm in board.watchdog.alarms} if board.watchdog else set()
+        entries = self._excuses.entries
+        self._warning = {
+            name for name, entry in entries.items() if severity_of(Rule("", name, 0.0), entry) == "warning"
+        }
 
     def resume(self, recorded: Sequence[Incident]) -> None:
         """Go on with the alarms that earlier canaries left firing. ``recorded`` are their open incidents."""
+        self.watch(self._board)  # the alarms of sources have come back
         logged = {event["name"]: event for event in unfinished(self._run.remembered("alarm"))}
+        stored = {incident.name: incident for incident in recorded}
         for name in self._board.firing():
             event = logged.get(name, {})
-            self._open_incident(self._rules[name], event.get("why", ""), event.get("wall", self._now()))
+            incident = self._incident_of(self._rules[name], event.get("why", ""), event.get("wall", self._now()))
+            incident = incident._replace(
+                first_failure=event.get("began"), severity=event.get("severity", incident.severity)
+            )
+            self._open_incident(self._rules[name], stored.pop(name, incident))
             if event.get("held"):
                 omitted = ("event", "t", "boot", "wall", "held")
                 self.held[name] = {key: value for key, value in event.items() if key not in omitted}
-        for incident in recorded:
-            if incident.name not in self.firing:
-                self._close_incident(incident.name)
+        for incident in stored.values():
+            self._revise(incident._replace(cleared=self._now()))
 
     def announce(self, changes: Sequence[AlarmChange]) -> None:
         """Announce the changes of one look at the board."""
@@ -76,39 +95,81 @@ class Announcer:
     def _more_within_s(self) -> dict[str, float]:
         """By state, how soon the alarms of other endpoints are likely to follow, so that people get one message."""
         services = self._board.services
-        rules = (self._rules[name] for name in self._board.firing())
+        rules = (alarm.rule for alarm in self._board.alarms if alarm.firing)
         alarmed = {rule.zone for rule in rules if self._topic(rule) == "availability"} & services.keys()
         failing = self._trouble.failing & services.keys()
         within_s = {}
         if not_yet_alarmed := failing - alarmed:  # probes are spread over their interval
             interval_s = max(services[name].interval_s for name in not_yet_alarmed)
             within_s["fired"] = min(interval_s, PAGE_DELAY_MAX_S)
-        if alarmed - failing:  # the end of a window may lie between two recoveries
-            within_s["cleared"] = self._board.windows.length_s
+        if recovering := alarmed - failing:
+            interval_s = max(services[name].interval_s for name in recovering if name)
+            within_s["cleared"] = min(SUCCESSES * interval_s, self._board.windows.length_s)
         return within_s
 
     def _announce(self, change: AlarmChange, more_within_s: float | None) -> None:
         rule, why = change.rule, self._why(change)
+        self._rules[rule.name] = rule
         fields = self._fields(change) | ({"why": why} if why else {})
         if more_within_s and self._topic(rule) in ("availability", "latency"):
             fields["more_within_s"] = more_within_s
         if change.state == "cleared":
-            self._close_incident(rule.name)
+            fields |= self._end(change)
+            why = why or _period(fields)
         else:
-            self._open_incident(rule, fields.get("why", ""), self._now())
-            if game_day := self._game_day_of(rule):
-                fields["game_day"] = game_day
+            fields |= self._begin(change, fields)
             if self._is_held(rule):
                 self.held[rule.name] = fields
                 fields = fields | {"held": True}
+            elif leader := self._join_outage(rule):
+                fields["follows"] = leader
         self._emit(fields, why)
+
+    def _begin(self, change: AlarmChange, fields: Fields) -> Fields:
+        """Open the incident of an alarm that fires; return the further fields of its event."""
+        rule = change.rule
+        incident = self._incident_of(rule, fields.get("why", ""), self._now())
+        began = None if incident.topic == "monitor" else self._wall(change.began_s)
+        self._open_incident(rule, incident._replace(first_failure=began))
+        further = {"began": began, "game_day": self._game_day_of(rule)}
+        return {name: value for name, value in further.items() if value}
+
+    def _end(self, change: AlarmChange) -> Fields:
+        """Close the incident of an alarm that clears; return the further fields of its event."""
+        incident = self._close_incident(change.name, self._wall(change.began_s), self._wall(change.ended_s))
+        if change.rule.selection is not None:  # they come and go
+            del self._rules[change.name]
+        if incident is None or incident.first_failure is None or incident.ended is None:
+            return {}
+        further = {"began": incident.began, "ended": incident.ended}
+        if self._outages.leave(change.name, incident.ended, self._now()):
+            further["more_within_s"] = LINGER_S + REVIEW_MARGIN_S
+        return further
+
+    def _join_outage(self, rule: Rule) -> str:
+        """The name of the alarm that has told of the same outage; empty if none has."""
+        incident, source = self.firing[rule.name], rule.selection.source if rule.selection else ""
+        if not self._board.sources.sources or incident.topic != "availability" or not (source or rule.zone):
+            return ""
+        is_critical, is_broad = incident.severity == "critical", isinstance(rule, ServiceRule)
+        service = self._board.service_of(rule)
+        return self._outages.join(Witness(rule.name, incident.began, service, source, is_critical, is_broad))
 
     def withdraw(self, name: str, why: str) -> None:
         """Clear an alarm that nothing else would ever clear."""
         self._close_incident(name)
+        self._outages.leave(name, self._now(), self._now())
         self._emit({"name": name, "state": "cleared", "why": why}, why)
 
-    def review(self) -> None:
+    def review(self, now_s: float) -> None:
+        """Follow what has changed about the alarms that fire. ``now_s`` is on the boot clock."""
+        self._release_held()
+        self._escalate(now_s)
+        self.revise_courses()
+        for name, ended in self._outages.lingering(self._now()).items():
+            self.announce(self._board.sources.end(name, ended - self._now() + now_s, now_s))
+
+    def _release_held(self) -> None:
         """Page for the held alarms that have lost their excuse, and stop reminders of those that have got one."""
         for name in list(self.held):
             if not self._is_held(self._rules[name]):
@@ -121,6 +182,30 @@ class Announcer:
             self._muted = muted
             self._run.emit("muted", alarms=muted)
 
+    def _escalate(self, now_s: float) -> None:
+        """Fire an alarm again that was a warning only because of its endpoints, now that others fail too."""
+        for incident in [incident for incident in self.firing.values() if incident.severity == "warning"]:
+            rule = self._rules[incident.name]
+            if not incident.endpoint and self._severity(rule) == "critical":
+                # Receivers hear of an alarm only when it fires.
+                self._announce(AlarmChange(rule, "cleared", now_s, (), "it fires again, as critical"), None)
+                self._announce(AlarmChange(rule, "fired", now_s, (), "critical endpoints fail, too"), None)
+
+    def revise_courses(self, *, with_recoveries: bool = False) -> None:
+        """Store what has been learned about the incidents of endpoints since their alarms fired."""
+        for incident in list(self.firing.values()):
+            is_built_in = incident.name in self._board.built_in and incident.endpoint in self._board.policies
+            course = self._board.endpoints.course_of(incident.endpoint) if is_built_in else None
+            if course is None:
+                continue
+            began = self._wall(course.began_s) or incident.began
+            if with_recoveries or course.is_partial != incident.is_partial or abs(began - incident.began) > 1:
+                recovery = self._wall(course.ended_s) if with_recoveries else None
+                self.firing[incident.name] = incident._replace(
+                    first_failure=began, recovery=recovery, is_partial=course.is_partial
+                )
+                self._revise(self.firing[incident.name])
+
     def _emit(self, fields: Fields, why: str) -> None:
         self._run.emit("alarm", **fields)
         text = f"alarm {fields['name']} {fields['state']}"
@@ -129,28 +214,42 @@ class Announcer:
             text, style = f"{text}, but is silenced", "yellow"
         self._say(f"{text}: {why}" if why else text, style)
 
-    def _open_incident(self, rule: Rule, why: str, at: float) -> None:
-        severity = severity_of(rule, self._entry(rule))
-        incident = Incident(rule.zone or "", at, rule.name, self._topic(rule), severity, why)
+    def _incident_of(self, rule: Rule, why: str, at: float) -> Incident:
+        return Incident(rule.zone or "", at, rule.name, self._topic(rule), self._severity(rule), why)
+
+    def _open_incident(self, rule: Rule, incident: Incident) -> None:
         self.firing[rule.name] = incident
         # Customers would later take it for an outage.
-        is_planned = self._excuses.is_in_maintenance(incident.endpoint, at) and self._is_held(rule)
+        is_planned = self._excuses.is_in_maintenance(incident.endpoint, incident.fired) and self._is_held(rule)
         if not is_planned:
             self._run.backlog.write(partial(self._incidents.add_alarm, incident))
 
-    def _close_incident(self, name: str) -> None:
-        self.firing.pop(name, None)
+    def _close_incident(self, name: str, began: float | None = None, ended: float | None = None) -> Incident | None:
         self.held.pop(name, None)
-        self._run.backlog.write(partial(self._incidents.clear_alarm, name, self._now()))
+        incident = self.firing.pop(name, None)
+        if incident is not None:
+            first_failure = began or incident.first_failure
+            incident = incident._replace(cleared=self._now(), first_failure=first_failure, recovery=ended)
+            self._revise(incident)
+        return incident
+
+    def _revise(self, incident: Incident) -> None:
+        self._run.backlog.write(partial(self._incidents.revise_alarm, incident))
+
+    def _now(self) -> float:
+        return self._wall_of(self._now_s())
+
+    def _wall(self, at_s: float | None) -> float | None:
+        return None if at_s is None else round(self._wall_of(at_s), 3)
 
     # What an alarm says.
 
     def _fields(self, change: AlarmChange) -> Fields:
         board, rule = self._board, change.rule
-        is_custom = rule.annotations or (board.own and rule.name not in board.built_in)
+        is_custom = rule.annotations or rule.alert or (board.own and rule.name not in board.built_in)
         fields = own_alarm_of(change) if is_custom else alarm_of(change, board.threshold)
         entry = self._entry(rule)
-        fields |= {"severity": severity_of(rule, entry), "topic": self._topic(rule)}
+        fields |= {"severity": self._severity(rule), "topic": self._topic(rule)}
         if labels := labels_of(rule, entry):
             fields["labels"] = labels
         if board.each != ZONE and entry is not None:
@@ -164,6 +263,20 @@ class Announcer:
 
     def _entry(self, rule: Rule) -> Entry | None:
         return self._excuses.entries.get(rule.zone or "")
+
+    def _severity(self, rule: Rule) -> Severity:
+        """An alarm on several endpoints is a warning as long as only endpoints with that severity make it fire."""
+        severity = severity_of(rule, self._entry(rule))
+        is_inherited = not (rule.zone or rule.selection or "severity" in rule.labels or rule.name in self._own)
+        if severity == "warning" or not is_inherited or not self._warning:
+            return severity
+        if isinstance(rule, Composite):
+            members = [self.firing[name] for name in rule.members if name in self.firing]
+            minor = sum(member.endpoint in self._warning and member.severity == "warning" for member in members)
+            is_minor = minor > 0 and len(members) - minor < rule.count
+        else:
+            is_minor = explains(self._warning, self._scope(rule), rule, self._board.present(rule))
+        return "warning" if is_minor else severity
 
     def _topic(self, rule: Rule) -> Topic:
         if isinstance(rule, ConditionRule):
@@ -179,23 +292,29 @@ class Announcer:
         share = next(reversed(change.shares), None)
         if limit_ms is not None and share is not None:
             return f"{percent(share)} of the requests were answered within {latency(limit_ms)}"
-        if change.state == "cleared" or self._topic(change.rule) != "availability":
+        if change.state == "cleared" or self._topic(change.rule) != "availability" or change.rule.selection:
             return change.why
         figure = change.why or f"availability {shown(share)}"
+        details = []
         if change.zone in board.services and (error := self._trouble.errors.get(change.zone or "")):
-            return f"{figure}; the last error: {error}"
-        if change.rule.name == REGIONAL and (failing := self._failing_services()):
-            return f"{figure}; failing: {shortened(failing)}"
-        return change.why
+            details.append(f"the last error: {error}")
+        if change.rule.name == REGIONAL and (failing := self._failing_services(change.rule)):
+            details.append(f"failing: {shortened(failing)}")
+        if dissent := board.sources.dissent(board.service_of(change.rule)):
+            details.append(dissent)
+        return "; ".join([figure, *details]) if details else change.why
 
-    def _failing_services(self) -> list[str]:
-        counts = self._board.last.counts if self._board.last else {}
+    def _failing_services(self, rule: Rule) -> list[str]:
+        window = self._board.present(rule)
+        counts = window.counts if window else {}
         failing = {name for (_, name), count in counts.items() if count.good < count.sent}
         return sorted(failing.intersection(self._board.services))
 
     # Who is paged.
 
     def _scope(self, rule: Rule) -> list[str]:
+        if rule.selection is not None:
+            return sorted(self._board.zones_of(self._board.sources.sources[rule.selection.source]))
         names = [rule.zone] if rule.zone else rule.zones or self._board.zones
         return [name for name in names if name in self._excuses.entries]
 
@@ -204,15 +323,17 @@ class Announcer:
         return self._now() - rule.look_back_s(self._board.windows.length_s) - self._board.grace_s
 
     def _is_held(self, rule: Rule) -> bool:
-        if rule.name in self._own or (isinstance(rule, ConditionRule) and rule.name.startswith("data-lost-")):
+        if rule.name in self._own or self._topic(rule) == "data":  # maintenance is when restores happen
             return False
+        if rule.selection is not None:
+            return bool(self._excuses.quiet_since([rule.selection.source], self._now() - AFTERMATH_S))
         if isinstance(rule, Composite):
             held = sum(name in self.held for name in rule.members)
             return held > 0 and sum(name in self.firing for name in rule.members) - held < rule.count
         scope, excused = self._scope(rule), self._excuses.quiet
         if self._topic(rule) == "availability":
             excused = self._excuses.quiet_since(scope, self._since(rule))
-        return explains(excused, scope, rule, self._board.last)
+        return explains(excused, scope, rule, self._board.present(rule))
 
     def _game_day_of(self, rule: Rule) -> str:
         """Lost data is real, whatever has caused it."""
@@ -223,7 +344,12 @@ class Announcer:
             return min(causes, default="")  # empty unless all are practice
         scope = self._scope(rule)
         faults = self._excuses.faults_since(scope, self._since(rule))
-        return ", ".join(sorted(set(faults.values()))) if explains(faults, scope, rule, self._board.last) else ""
+        is_practice = explains(faults, scope, rule, None if rule.selection else self._board.present(rule))
+        return ", ".join(sorted(set(faults.values()))) if is_practice else ""
+
+
+def _period(fields: Fields) -> str:
+    return f"it lasted {period(fields['began'], fields['ended'])}" if "ended" in fields else ""
 
 
 def _limit_ms(rule: Rule) -> float | None:

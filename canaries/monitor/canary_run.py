@@ -28,6 +28,7 @@ from canaries.monitor.backlog import DISK_ERRORS, Backlog
 from canaries.notify.file import NotifyFile
 from canaries.notify.spare import Spare
 from canaries.notify.store import FILE as OUTBOX
+from canaries.sources.routers import NO_ROUTERS, RouterMetrics
 from loadgen.fleet import Credentials, Launcher
 from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
 from reports.rundir.clock import boot_s
@@ -84,8 +85,7 @@ class MonitorTarget:
     """What the endpoints' names stand for: ``zone``, or ``endpoint`` if each is a database of its own."""
     state_dir: Path | None = None
     """Where a cluster on this machine records who is using it."""
-    routers: tuple[str, ...] = ()
-    """The URLs of the metrics of a cluster's routers."""
+    routers: RouterMetrics = NO_ROUTERS
 
     @property
     def label(self) -> str:

@@ -82,7 +82,7 @@ def error_lines(window: Window, services: Collection[str], errors: Mapping[str, 
 def source_line(reading: SourceReading) -> str:
     it = reading.requests
     if reading.problem or not it.total:
-        return f"source {reading.source} {reading.problem or 'has no data'}"
+        return f"source {reading.source} {reading.problem or 'has no traffic'}"
     return (
         f"source {reading.source} {shown(it.availability)} of {it.total:,.0f} requests in {reading.window_s:g} s: "
         f"{it.server_error:,.0f} server errors, {it.client_error:,.0f} client errors, {it.throttled:,.0f} throttled"

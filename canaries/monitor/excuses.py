@@ -49,6 +49,7 @@ class Excuses:
         self.periods: list[QuietPeriod] = []
         """Those that have not ended, with the names of their endpoints."""
         self.quiet: set[str] = set()
+        self._sources: Mapping[str, Collection[str]] = {}
         self._wanted: list[QuietPeriod] | None = None
         self._names: dict[tuple[str, ...], tuple[str, ...]] = {}
         """The endpoints that each list of patterns stands for. Matching thousands again would hold up the alarms."""
@@ -58,10 +59,12 @@ class Excuses:
         self._faults: dict[str, tuple[float, str]] = {}
         """By target file, when faults were last active, and their names."""
 
-    def watch(self, entries: Mapping[str, Entry]) -> None:
-        self.entries, self._wanted, self._names = entries, None, {}
-        self._maintenance = {name: span for name, span in self._maintenance.items() if name in entries}
-        self._quiet_at = {name: at for name, at in self._quiet_at.items() if name in entries}
+    def watch(self, entries: Mapping[str, Entry], sources: Mapping[str, Collection[str]] | None = None) -> None:
+        """``sources`` have the endpoints beside each. A period covers a source if it names it, or all of these."""
+        self.entries, self._sources, self._wanted, self._names = entries, sources or {}, None, {}
+        names = {*entries, *self._sources}
+        self._maintenance = {name: span for name, span in self._maintenance.items() if name in names}
+        self._quiet_at = {name: at for name, at in self._quiet_at.items() if name in names}
 
     def update(self, periods: Iterable[QuietPeriod], now: float) -> None:
         periods = map(_within_calendar, periods)
@@ -103,7 +106,10 @@ class Excuses:
     def _with_names(self, period: QuietPeriod) -> QuietPeriod:
         patterns = period.endpoints
         if patterns not in self._names:
-            chosen = (name for name, entry in self.entries.items() if is_chosen(patterns, name, entry.group))
+            chosen = {name: None for name, entry in self.entries.items() if is_chosen(patterns, name, entry.group)}
+            for source, beside in self._sources.items():
+                if is_chosen(patterns, source, "") or (beside and chosen.keys() >= set(beside)):
+                    chosen[source] = None
             self._names[patterns] = tuple(chosen)
         return msgspec.structs.replace(period, endpoints=self._names[patterns])
 

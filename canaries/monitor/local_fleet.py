@@ -57,6 +57,9 @@ class LocalFleet(CanaryFleet):
 
     def __init__(self, canary_run: CanaryRun, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
+        self.unwell = [
+            one.az for one in self.endpoints if f"cfa-{canary_run.watched.each}-{one.az}" in canary_run.firing
+        ]
         self._logs = canary_run.run.canaries
         self._backlog = canary_run.backlog
         self._copies: dict[str, ProbeLog] = {}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import signal
 import time
 from collections import deque
@@ -16,18 +15,22 @@ from rich.live import Live
 from rich.text import Text
 
 from blackstart._shared.documents.units import format_duration
-from canaries.alarms.availability import Window
+from canaries.alarms.availability import Window, window_for
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import AlarmChange
-from canaries.alarms.watchdog import DISK_FULL, FILE_REFUSED, Watchdog
+from canaries.alarms.health import Course
+from canaries.alarms.stalling import Stalling
+from canaries.alarms.watchdog import DISK_FULL, FILE_REFUSED, STALLED
 from canaries.config import GAME_DAY, Probing
 from canaries.fleet import CanaryFailed, CanaryFleet
-from canaries.history.catalog import Catalog, Entry
+from canaries.history.catalog import Catalog
 from canaries.history.incidents import Incidents, read_incidents
 from canaries.history.overview import Overview
 from canaries.history.series import Series
+from canaries.history.timekeeper import Timekeeper
 from canaries.metrics.meter import AlarmSeen, Meter
 from canaries.monitor.announcer import Announcer
+from canaries.monitor.boards import BoardSettings, board_of, entries_of
 from canaries.monitor.canary_run import CanaryRun, Companion, wall_of
 from canaries.monitor.display import (
     LONG_S,
@@ -48,6 +51,7 @@ from canaries.notify.labelling import NOTIFY_FILE_REFUSED
 from canaries.notify.routing import route
 from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
+from canaries.sources.feed import LAG_S, STEP_S, step_of
 from canaries.trouble import Trouble, denial_of, reads_only_mark
 from reports.phrases import moment, shortened
 from reports.rundir import Probe
@@ -60,6 +64,9 @@ BUDGETS_S = 290.0
 CHANGES_MAX = 1000
 REVIEW_S = 1.0
 """The interval for reading silences and faults, and for publishing."""
+UPTIME_S = 60.0
+"""The longest interval for storing uptime."""
+UPTIME_BYTES = 300
 CELL_BYTES, PROBE_BYTES = 600, 32
 """The memory of a window."""
 NOTHING_MORE = Watchlist()
@@ -104,26 +111,28 @@ class CanaryWatch:
         self.read_only = [endpoint.az for endpoint in fleet.endpoints if endpoint.is_read_only(self.operations)]
         self.meter = Meter(fleet.zones, (), probing.operations)
         self.meter.read_only = self.read_only
-        self._window_s = window_s
-        self._threshold = threshold
-        self._excusing = probing.excusing
         self._faults_of = faults_of
-        self._budgets_at = self._review_at = 0.0
+        self._budgets_at = self._review_at = self._uptime_at = 0.0
+        self._timekeeper = Timekeeper()
+        self._stalling = Stalling()
+        self._complaints: dict[str, str] = {}
         self._silent: dict[str, str] = {}
         self._shown: Window | None = None
         self._incidents = Incidents(canary_run.run.canaries)
         self._excuses = Excuses()
         self._publisher = Publisher(canary_run, self._incidents, self.note)
         self._announcer = Announcer(
-            canary_run, self._incidents, self._excuses, self.trouble, self._print, lambda: wall_of(boot_s())
+            canary_run, self._incidents, self._excuses, self.trouble, self._print, boot_s, wall_of
         )
         self._files: list[EditedFile] = list(REFUSED) if canary_run.receivers else ["watch file"]
+        sources = list(overview.sources.values()) if overview else []
+        reported = [DISK_FULL, STALLED, *(REFUSED[file] for file in self._files)]
+        each = canary_run.watched.each
+        self._settings = BoardSettings(fleet.zones, each, window_s, threshold, probing, sources, reported)
         self._adopt(watchlist, None)
-        # Resume the alarm state of earlier canaries in this directory, ignoring stale windows.
-        now_s, wall_s = boot_s(), time.time()
-        recent = series.since(wall_s - self.board.look_back_s, window_s)
-        self.board.resume([window.moved(now_s - wall_s) for window in recent], canary_run.firing, self._dead)
-        self._announcer.resume(read_incidents(canary_run.run.canaries, since=math.inf))
+        self._resume()
+        if overview is not None:
+            overview.begin(self.board.windows.begin_s, window_s, self._steps_s(overview))
         self._begin(canary_run.firing, resumed=not canary_run.first)
         for file in self._files:
             self.accept_edit(file)
@@ -159,52 +168,64 @@ class CanaryWatch:
         self.canary_run.emit("note", text=text)
         self._print(text, "yellow")
 
+    def _resume(self) -> None:
+        """Go on with the alarms of earlier canaries in this directory, ignoring stale windows."""
+        booted, since = wall_of(0.0), wall_of(boot_s()) - self.board.look_back_s
+        windows = [window.moved(-booted) for window in self.series.since(since, self._settings.window_s)]
+        incidents = read_incidents(self.canary_run.run.canaries, since=since)
+        unfinished = [incident for incident in incidents if incident.cleared is None]
+        courses = {
+            one.name: Course(one.began - booted, one.recovery and one.recovery - booted, bool(one.is_partial))
+            for one in unfinished
+        }
+        cleared_s = {
+            one.endpoint: one.cleared - booted
+            for one in reversed(incidents)
+            if one.cleared is not None and one.name in self.board.built_in
+        }
+        self.board.resume(windows, self.canary_run.firing, self._dead, courses, cleared_s)
+        self._announcer.resume(unfinished)
+
     def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> None:
         """Set up the alarms for the fleet's endpoints."""
-        fleet, each = self.fleet, self.canary_run.watched.each
-        entries = {one.az: Entry(name=one.az, url=one.url, interval_s=fleet.interval_s) for one in fleet.endpoints}
-        entries |= {entry.name: entry for entry in watchlist.entries}
-        intervals_s = [entry.interval_s for entry in entries.values()] or [fleet.interval_s]
+        fleet = self.fleet
+        entries = entries_of(fleet.endpoints, watchlist, fleet.interval_s)
         self.watchlist = watchlist
-        self.watchdog = Watchdog(
-            fleet.zones,
+        self.board: AlarmBoard = board_of(
+            self._settings,
+            fleet.endpoints,
             entries,
-            each=each,
-            interval_s=max(intervals_s),
-            window_s=self._window_s,
+            watchlist,
+            begin_s=boot_s(),
             grace_s=fleet.grace_s,
-            sources=self.overview.sources if self.overview else (),
-            reported=(DISK_FULL, *(REFUSED[file] for file in self._files)),
-        )
-        self.board: AlarmBoard = AlarmBoard(
-            entries,
-            boot_s(),
-            window_s=self._window_s,
-            grace_s=fleet.grace_s,
-            threshold=self._threshold,
-            each=each,
-            rules=[*watchlist.latency_rules, *watchlist.rules],
-            excusing=self._excusing,
-            early=True,
-            watchdog=self.watchdog,
             judged=self._keep,
-            services=[endpoint for endpoint in fleet.endpoints if endpoint.steps],
-            limits_ms=watchlist.limits_ms,
-            disabled=watchlist.disabled,
             earlier=earlier,
         )
+        assert self.board.watchdog is not None
+        self.watchdog = self.board.watchdog
+        self._timekeeper.watch(self.board.policies)
         sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in fleet.endpoints}
         self.meter.watch(self.board.zones, {az: sent[az] for az in self.board.services})
         self.trouble.keep_only(entries)
         self._silent = {name: text for name, text in self._silent.items() if name in entries}
-        self._excuses.watch(entries)
+        sources = self.board.sources.sources
+        self._excuses.watch(entries, {name: self.board.zones_of(source) for name, source in sources.items()})
         self._announcer.watch(self.board)
         self._publisher.watch(watchlist.status_page)
         self._review_at = 0.0
         if self.overview is not None:
             self.overview.watch(fleet.endpoints)
-        self._dead = never_firing(watchlist.rules, ProbeSchedule(sent, min(intervals_s), self._window_s))
+        interval_s = min((entry.interval_s for entry in entries.values()), default=fleet.interval_s)
+        schedule = ProbeSchedule(
+            sent, interval_s, window_for(interval_s, self._settings.window_s), sources=sources.keys()
+        )
+        self._dead = never_firing(watchlist.rules, schedule)
         """Why some alarms can never fire, by their names."""
+
+    def _steps_s(self, overview: Overview) -> dict[str, float]:
+        judged = {alarms.selection.source for alarms in self.board.sources.rules}
+        window_s = self._settings.window_s
+        return {name: step_of(source, window_s, is_judged=name in judged) for name, source in overview.sources.items()}
 
     def _begin(self, fired: set[str], *, resumed: bool) -> None:
         """Clear the alarms that had ``fired`` and are gone, record the new ones, and warn of what they cannot see."""
@@ -227,7 +248,7 @@ class CanaryWatch:
         file = self.canary_run.receivers
         if file is None:
             return []
-        rules = [alarm.rule for alarm in self.board.alarms if alarm.rule.name not in self._dead]
+        rules = [rule for rule in self.board.rules() if rule.name not in self._dead]
         routing = route(
             file, list(self._excuses.entries.values()), rules, self.canary_run.watched.label, self.board.each
         )
@@ -293,7 +314,11 @@ class CanaryWatch:
         self.companion.look(probes)
         self._say_who_is_silent()
         self._hear_canaries(now_s)
+        self._hear_sources(now_s, booted)
         self._announce(self.board.tick(now_s))
+        if now_s >= self._uptime_at:
+            self._uptime_at = now_s + min(self._settings.window_s, UPTIME_S)
+            self._keep_uptime(now_s - self.board.grace_s)
         if is_review:
             self._review(now_s)
         if self.board.last is not self._shown and self.board.last is not None:
@@ -303,19 +328,18 @@ class CanaryWatch:
             for text in (*refusal_lines(self._shown, self.board.each, self.trouble.refusals), *errors):
                 self._say(text)
             self._account()
-        for reading in self.overview.look() if self.overview else ():
-            self._say(source_line(reading))
-            if reading.requests.total:
-                self.watchdog.read(reading.source)
         self.meter.budgets = self.budgets
         paged = self._announcer.firing.keys() - self._announcer.held
-        alarms = [AlarmSeen(alarm.rule.name, alarm.rule.zone, alarm.rule.name in paged) for alarm in self.board.alarms]
+        rules = [alarm.rule for alarm in self.board.all_alarms()]
+        alarms = [AlarmSeen(rule.name, rule.zone, rule.name in paged) for rule in rules]
         self.meter.show(self.board.last, alarms, self.overview.newest.values() if self.overview else ())
 
     def _take(self, probe: Probe, sent: float) -> None:
         self.probes += 1
         self.good += probe.good
-        self.board.take(probe, counts=not self._excuses.is_in_maintenance(probe.endpoint_az, sent))
+        counts = not self._excuses.is_in_maintenance(probe.endpoint_az, sent)
+        self.board.take(probe, counts=counts)
+        self._timekeeper.take(probe, counts=counts)
         self.meter.take(probe)
         self.trouble.take(probe)
         if self.overview is not None:
@@ -323,6 +347,33 @@ class CanaryWatch:
         if not probe.good:
             self._excuses.take_failure(probe.endpoint_az, sent)
         self._publisher.take(probe, sent)
+
+    def _hear_sources(self, now_s: float, booted: float) -> None:
+        """Judge what the sources have counted, and record whose requests fail."""
+        in_maintenance = self._sources_in_maintenance(booted + now_s)
+        delivered = self.overview.look(now_s, booted, in_maintenance) if self.overview else []
+        for fed in delivered:
+            name = fed.customers.source
+            if fed.ends_window:
+                self._say(source_line(fed.window))
+            self._announce(self.board.read(fed.customers, counts=name not in in_maintenance))
+        if delivered:
+            complaints = self.board.sources.complaints()
+            complaints = {name: text for name, text in complaints.items() if name not in in_maintenance}
+            if complaints != self._complaints:
+                self._complaints = complaints
+                self.canary_run.emit("customers", failing=complaints)
+
+    def _sources_in_maintenance(self, now: float) -> set[str]:
+        """Those whose newest readings may be of a time in maintenance."""
+        times = (now, now - LAG_S - STEP_S)
+        return {
+            name for name in self.board.sources.sources for at in times if self._excuses.is_in_maintenance(name, at)
+        }
+
+    def _keep_uptime(self, end_s: float) -> None:
+        if uptimes := self._timekeeper.until(end_s, wall_of(0.0)):
+            self.canary_run.backlog.write(partial(self.series.add_uptime, uptimes), UPTIME_BYTES * len(uptimes))
 
     def _update_excuses(self, now: float) -> None:
         before, known = self._excuses.quiet, set(self._excuses.periods)
@@ -343,7 +394,10 @@ class CanaryWatch:
         if backlog.problem:
             why = f"nothing is recorded in {self.canary_run.run.path.parent}: {backlog.problem}; probes and pages go on"
         self._announce(self.watchdog.report(DISK_FULL, bool(backlog.problem), now_s, why))
-        self._announcer.review()
+        if verdict := self._stalling.verdict(now_s):
+            self._announce(self.watchdog.report(STALLED, verdict[0], now_s, verdict[1]))
+        self._announcer.review(now_s)
+        self.fleet.unwell = {one.endpoint for one in self._announcer.firing.values() if one.topic == "availability"}
         self._publish(now_s)
 
     def _publish(self, now_s: float) -> None:
@@ -355,6 +409,8 @@ class CanaryWatch:
         for event in self.fleet.events:
             if event["event"] == "condition":
                 self._announce(self.board.conditions.report(event["endpoint"], event["kind"], event["why"], now_s))
+            elif event["event"] == "stall":
+                self._stalling.take(event["boot"], event["seconds"])
             elif event["event"] == "undecided":
                 self.watchdog.probed(event["az"], event["endpoint"])
             else:
@@ -366,9 +422,13 @@ class CanaryWatch:
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
+        self._keep_uptime(boot_s())
+        if self.overview is not None:
+            self.overview.finish(boot_s(), wall_of(0.0), self._sources_in_maintenance(wall_of(boot_s())))
         self._read_budgets()
 
     def close(self) -> None:
+        self._announcer.revise_courses(with_recoveries=True)
         self._publisher.close()
         self.canary_run.backlog.write(self._incidents.close)
 
@@ -400,7 +460,8 @@ class CanaryWatch:
 
     def _read_budgets(self) -> None:
         stored = budgets(self.canary_run.run.path, read_only=self.read_only)
-        self.budgets = [one for one in stored if one.az is None or one.left is None or one.az in self._excuses.entries]
+        watched = {None, *self._excuses.entries}
+        self.budgets = [one for one in stored if one.source or one.left is None or one.az in watched]
 
     def _account(self) -> None:
         self._read_budgets()
@@ -422,7 +483,14 @@ class CanaryWatch:
         window = next(iter(self.board.windows.unfinished(boot_s())), self.board.last)
         refusals = refusal_lines(window, self.board.each, self.trouble.refusals)
         silent = sorted(self._silent.values())[:ROWS_MAX]
-        lines = [*self.warnings, *silent, *refusals, *map(source_line, readings), *self.budget_lines()]
+        lines = [
+            *self.warnings,
+            *silent,
+            *refusals,
+            *map(source_line, readings),
+            *self._complaints.values(),
+            *self.budget_lines(),
+        ]
         medians = self.overview.phases.medians() if self.overview else {}
         phases = [phases_table(medians)] if medians else []
         return Group(picture(self.board, self.operations, boot_s()), *map(Text, lines), *phases)

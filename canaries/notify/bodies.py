@@ -37,6 +37,10 @@ def summary(notice: Notice) -> str:
         return "a test alarm of Blackstart: nothing is wrong"
     share = "" if notice.availability is None else f": availability {percent(notice.availability)}"
     reason = f": {notice.why}" if notice.why else share
+    if notice.began_s is not None and notice.ended_s is not None:
+        reason += f"; it lasted {phrases.period(notice.began_s, notice.ended_s)}"
+    elif notice.began_s is not None and notice.state != "cleared":
+        reason += f"; since {phrases.moment(notice.began_s)}"
     practice = f" (game day: {notice.game_day})" if notice.game_day else ""
     return f"{notice.alarm} {_verb(notice)} on {_service(notice)}{reason}{practice}"
 
@@ -138,6 +142,8 @@ def as_json(notice: Notice, now_s: float) -> dict[str, Any]:
         "threshold": notice.threshold,
         "since": moment(notice.since_s),
         "cleared": None if notice.cleared_s is None else moment(notice.cleared_s),
+        "began": moment(notice.began),
+        "ended": None if notice.ended is None else moment(notice.ended),
         "sent": moment(now_s),
     }
 
@@ -159,8 +165,8 @@ def as_alerts(notices: Sequence[Notice], now_s: float) -> list[dict[str, Any]]:
                 **notice.annotations,
             },
             **({"generatorURL": notice.link} if notice.link else {}),
-            "startsAt": moment(notice.since_s),
-            "endsAt": moment(now_s + STANDS_S if notice.cleared_s is None else notice.cleared_s),
+            "startsAt": moment(notice.began),
+            "endsAt": moment(now_s + STANDS_S if notice.ended is None else notice.ended),
         }
         for notice in notices
     ]

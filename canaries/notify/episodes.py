@@ -50,11 +50,25 @@ class Notice:
     """False if an earlier release began the episode: Alertmanager knows an alert by its labels, so they must stay."""
     incident: str = ""
     """For PagerDuty, the ID of the incident that this opens, repeats or resolves; empty if it does none of these."""
+    began_s: float | None = None
+    ended_s: float | None = None
+    """The first failure and the recovery, where they are known."""
+    follows: str = ""
+    """The alarm that has already told of the same outage."""
 
     @property
     def id(self) -> str:
         """Unique ID of one firing, shared by its fired, repeated and cleared notifications."""
         return f"{self.watched.replace(' ', '-')}/{self.alarm}/{round(self.since_s * 1000)}"
+
+    @property
+    def began(self) -> float:
+        """When its incident began."""
+        return self.began_s or self.since_s
+
+    @property
+    def ended(self) -> float | None:
+        return self.ended_s or self.cleared_s
 
     @property
     def key(self) -> str:
@@ -98,7 +112,8 @@ class Episodes:
         if event["state"] == "cleared":
             end = {"cleared_s": event["wall"], "availability": share, "why": why, "more_within_s": more_within_s}
             begun = self.on.pop(name, None)
-            return begun and replace(begun, state="cleared", **end)
+            times = {"began_s": event["began"], "ended_s": event["ended"]} if "ended" in event else {}
+            return begun and replace(begun, state="cleared", **end, **times)
         if name in self.on or event.get("held"):
             return None
         endpoint = event.get("endpoint") or ""
@@ -122,6 +137,8 @@ class Episodes:
             more_within_s=more_within_s,
             title=event.get("title") or "",
             link=self._link_to(endpoint),
+            began_s=event.get("began"),
+            follows=event.get("follows") or "",
         )
         return self.on[name]
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from canaries.alarms.evaluation import Rule, SlowRule
-from canaries.alarms.watchdog import FILE_REFUSED
+from canaries.alarms.watchdog import FILE_REFUSED, STALLED
 from canaries.conditions import ConditionRule
 from canaries.history.catalog import Entry, Severity
 from canaries.notify.bodies import labels
@@ -31,7 +31,7 @@ def severity_of(rule: Rule, entry: Entry | None) -> Severity:
         return "warning" if label.lower() in WARNING_LABELS else "critical"
     if isinstance(rule, ConditionRule):
         return "critical" if rule.name.startswith("data-") else "warning"
-    is_minor = isinstance(rule, SlowRule) or rule.name in (FILE_REFUSED, NOTIFY_FILE_REFUSED)
+    is_minor = isinstance(rule, SlowRule) or rule.name in (FILE_REFUSED, NOTIFY_FILE_REFUSED, STALLED)
     return "warning" if is_minor else "critical"
 
 

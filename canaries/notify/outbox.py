@@ -21,6 +21,8 @@ WAITING_MAX: Final = 100_000
 """Beyond this, an episode is dropped if it ends before the receiver has heard of it."""
 AGGREGATE_LAG_S: Final = 900.0
 """For this long after an endpoint has recovered, its outage still explains the aggregate alarm."""
+FOLLOWER_LAG_S: Final = 120.0
+"""The same for an alarm that has followed another: by then it has cleared, unless it is an outage of its own."""
 REPEAT_S: Final = 60.0
 STANDS_S: Final = 4 * REPEAT_S
 """How long Alertmanager keeps an alert that is not resent."""
@@ -191,8 +193,9 @@ class Digests(NoticeQueue):
     """An outbox that gathers changes for ``gather_s`` into one message, and reminds of alarms that are not ``muted``.
 
     Unless ``gather_s`` is 0, it waits longer while every change says that more will follow.
-    The aggregate alarm stays in the queue while the alarms of endpoints explain it, and is dropped if it clears
-    meanwhile. ``epoch_s`` is the Unix time at which the monotonic clock was 0.
+    An alarm stays in the queue while others explain it, and is dropped if it clears meanwhile: the aggregate alarm
+    beside those of endpoints, and one that follows another.
+    ``epoch_s`` is the Unix time at which the monotonic clock was 0.
     """
 
     def __init__(
@@ -222,10 +225,13 @@ class Digests(NoticeQueue):
         if not self.firing:
             self._reminder_s = now_s + self._remind_s
         is_end = notice.state == "cleared" and notice.alarm in self.firing
+        is_explained = is_end and now_s < self._explained_until_s(self.firing[notice.alarm])
         dropped = super().add(notice, now_s)
         if is_end and notice.is_endpoint_outage:
             self._recovered["last"] = notice
-        if is_end and notice.alarm == REGIONAL and now_s < self._explained_until_s():
+        if is_end and any(other.follows == notice.alarm for other in self._waiting.values()):
+            self._recovered["leader"] = notice
+        if is_explained:
             self._drop_unheard(notice)
         return dropped
 
@@ -241,8 +247,7 @@ class Digests(NoticeQueue):
             self._gathered_s = now_s + self._gather_s  # for changes that came during the delivery
 
     def left(self) -> list[Notice]:
-        aggregate = self._waiting_aggregate() if self._explained_until_s() > self._gathered_s else None
-        return [notice for notice in self._waiting.values() if notice is not aggregate]
+        return [notice for notice in self._waiting.values() if self._explained_until_s(notice) <= self._gathered_s]
 
     def hurry(self) -> None:
         self._gathered_s -= self._wait_s
@@ -261,24 +266,31 @@ class Digests(NoticeQueue):
         return self._heartbeat if now_s >= self._beat_s else ()
 
     def _changes_due_s(self) -> float:
-        if not self._waiting:
-            return NEVER
-        if len(self._waiting) == 1 and self._waiting_aggregate():
-            return max(self._gathered_s, self._explained_until_s())
-        return self._gathered_s
+        due_s = NEVER
+        for notice in self._waiting.values():
+            due_s = min(due_s, self._explained_until_s(notice))
+            if due_s <= self._gathered_s:
+                return self._gathered_s
+        return due_s
 
-    def _waiting_aggregate(self) -> Notice | None:
-        aggregate = self.firing.get(REGIONAL)
-        return aggregate and self._waiting.get(aggregate.key)
-
-    def _explained_until_s(self) -> float:
-        """Until when the aggregate alarm would only repeat what the alarms of endpoints say."""
-        if any(notice.is_endpoint_outage for notice in self.firing.values()):
-            return NEVER
-        last = self._recovered.get("last")
-        if last is None or last.cleared_s is None:
+    def _explained_until_s(self, notice: Notice) -> float:
+        """Until when an alarm that still fires would only repeat what others have said."""
+        episode = self.firing.get(notice.alarm)
+        if notice.state != "fired" or episode is None or episode.id != notice.id:
             return -NEVER
-        return last.cleared_s - self._epoch_s + AGGREGATE_LAG_S
+        if notice.alarm == REGIONAL:
+            if any(other.is_endpoint_outage for other in self.firing.values()):
+                return NEVER
+            return self._after(self._recovered.get("last"), AGGREGATE_LAG_S)
+        if leader := self.firing.get(notice.follows):
+            return -NEVER if self.is_waiting(leader) else NEVER
+        leader = self._recovered.get("leader")
+        return self._after(leader, FOLLOWER_LAG_S) if leader and leader.alarm == notice.follows else -NEVER
+
+    def _after(self, cleared: Notice | None, lag_s: float) -> float:
+        if cleared is None or cleared.cleared_s is None:
+            return -NEVER
+        return cleared.cleared_s - self._epoch_s + lag_s
 
 
 class IncidentDigests(Digests):

@@ -64,6 +64,9 @@ def route(
     alarms = {rule.name: _traits_of(rule, by_name, watched, each) for rule in rules}
     receivers = [receiver for receiver in file.receivers if receiver.grafana is None]
     outages = _outages(rules, by_name, each)
+    # An alarm on several endpoints has the severity of the one that makes it fire.
+    shared = {rule.name for rule in rules if not rule.zone and "severity" not in rule.labels}
+    severities = {name: severity_of(Rule("", name, 0.0), entry) for name, entry in by_name.items()}
     paged: dict[str, list[str]] = {name: [] for name in by_name}
     unreached: list[str] = []
     unmatched: list[Unmatched] = []
@@ -71,7 +74,9 @@ def route(
         match = Match(receiver.match)
         heard: set[str] = set()
         for alarm, endpoints in outages.items():
-            if endpoints and match.takes(alarms[alarm]):
+            if endpoints and alarm in shared:
+                heard.update(name for name in endpoints if match.takes(alarms[alarm] | {"severity": severities[name]}))
+            elif endpoints and match.takes(alarms[alarm]):
                 heard.update(endpoints)
         for name in heard:
             paged[name].append(receiver.name)
@@ -98,7 +103,7 @@ def _outages(rules: Sequence[Rule], entries: Mapping[str, Entry], each: str) -> 
         if isinstance(rule, Composite):
             firing = Counter(name for member in rule.members for name in outages.get(member, ()))
             outages[rule.name] = [name for name, count in firing.items() if count >= rule.count]
-        elif not isinstance(rule, SlowRule | RefusalRule):  # these judge only answers
+        elif not isinstance(rule, SlowRule | RefusalRule) and not rule.selection:  # these judge only answers
             outages[rule.name] = _able_to_fire(rule, entries)
     if len(entries) == 1 and f"cfa-{each}-{next(iter(entries))}" in outages:
         outages.pop(REGIONAL, None)  # it would repeat the only endpoint's alarm, and is not sent

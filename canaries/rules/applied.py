@@ -9,7 +9,9 @@ from blackstart._shared.documents.problems import DocumentError, in_order, sugge
 from blackstart._shared.documents.tree import Document
 from blackstart._shared.documents.units import format_duration
 from canaries.alarms.evaluation import BurnRate, Composite, Rule
+from canaries.alarms.traffic import WINDOW_MAX_S
 from canaries.rules.file import AlertRule, RulesFile
+from canaries.rules.scope import Scope
 
 
 def applied(
@@ -31,7 +33,7 @@ def applied(
 def too_short(file: RulesFile, document: Document, window_s: float) -> Iterable[str]:
     """Yield an error message for each burn-rate rule whose periods are too short for the window length."""
     for index, rule in enumerate(file.rules):
-        if (burn := rule.burn_rate) is None:
+        if (burn := rule.burn_rate) is None or rule.selection is not None:
             continue
         if burn.short_for(window_s) >= burn.long:
             where = document.where(("rules", index, "burn-rate", "long"))
@@ -43,9 +45,10 @@ def too_short(file: RulesFile, document: Document, window_s: float) -> Iterable[
 
 def unknown_zones(file: RulesFile, document: Document, zones: Sequence[str]) -> Iterable[str]:
     """Yield an error message for each ``az`` of a rule or objective that is not among ``zones``."""
-    for key, named in (("objectives", [one.az for one in file.objectives]), ("rules", [one.az for one in file.rules])):
-        for index, azs in enumerate(named):
-            for place, az in enumerate(azs):
+    scopes: dict[str, Sequence[Scope]] = {"objectives": file.objectives, "rules": file.rules}
+    for key, listed in scopes.items():
+        for index, scope in enumerate(listed):
+            for place, az in enumerate(scope.az if scope.selection is None else ()):
                 if az not in zones:
                     yield f"{document.where((key, index, 'az', place))}: '{az}' is not there{suggest(az, zones)}"
 
@@ -67,8 +70,13 @@ def _unfit(file: RulesFile, document: Document, zones: Sequence[str], window_s: 
 
 
 def places_of(rule: AlertRule, zones: Sequence[str]) -> list[tuple[str, tuple[str, ...]]]:
-    """The name of each alarm of a rule, with the zones that it watches (empty means all)."""
-    if rule.by is None:
+    """The name of each alarm of a rule, with the zones that it watches (empty means all).
+
+    A rule on a source is one: its alarms come with the source's requests.
+    """
+    if rule.selection is not None:
+        return [(rule.alert, ())]
+    if not rule.by:
         return [(rule.alert, tuple(dict.fromkeys(rule.az)))]
     return [(f"{rule.alert}-{az}", (az,)) for az in dict.fromkeys(rule.az or zones)]
 
@@ -91,7 +99,10 @@ def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Map
         "missing": rule.missing,
         "min_probes": rule.min_probes,
         "within_ms": rule.within_ms,
+        "selection": rule.selection,
     }
+    if rule.selection is not None:
+        window_s = min(window_s, WINDOW_MAX_S)
     made: list[Rule] = []
     for name, places in places_of(rule, zones):
         # One zone is what the middle one of the canaries sees, however it was chosen.

@@ -9,8 +9,8 @@ import sqlite3
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Sequence
-from contextlib import closing, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -19,8 +19,9 @@ from typing import Final
 from pydantic import TypeAdapter, ValidationError
 
 from canaries.history.series import COARSE_S, block_of
-from canaries.rules.account import Totals, WindowTotals, seconds_watched, slices
+from canaries.rules.account import Slice, Totals, WindowTotals, is_apart, seconds_watched, slices, source_slices
 from canaries.rules.objective import DEFAULT, Objective
+from canaries.sources.store import FILE as SOURCES
 from reports.rundir import read_events
 from reports.rundir.layout import replace_file
 
@@ -56,6 +57,8 @@ class ErrorBudget:
     """Over the last :data:`BURN_S`; at 1 a budget lasts just its period."""
     read_only: tuple[str, ...] = ()
     """Those of its endpoints at which the canaries are not allowed to write."""
+    source: str | None = None
+    """Whose requests it is about, unless they are the canaries'. Then ``az`` is the group, such as a route."""
 
 
 def store_objectives(directory: Path, objectives: Sequence[Objective] = ()) -> None:
@@ -93,32 +96,50 @@ class _Books:
     def __init__(self, series: Path, objectives: Sequence[Objective]) -> None:
         self.accounts = [(objective, defaultdict[str | None, WindowTotals](WindowTotals)) for objective in objectives]
         self._series = series
-        self._newest = 0.0
+        self._newest = self._window_s = 0.0
         self.first: dict[float, float] = {}
         """When the oldest window that is kept began, by the end of its slice."""
 
     def catch_up(self, now: float) -> None:
         """Update the totals from new or changed time slices, including earlier ones if the clock was set back."""
-        since = min(self._newest, now) - COARSE_S
-        with closing(sqlite3.connect(f"{self._series.as_uri()}?mode=ro", uri=True, timeout=0.2)) as db:
-            db.execute("BEGIN")  # all queries see the same windows
+        # Uptime and the counts of sources come a little after the canaries' windows.
+        since = min(self._newest, now) - 2 * COARSE_S
+        with _reading(self._series) as db:
+            self._window_s = self._window_s or self._logged_window_s()
             watched = seconds_watched(db, since, self._window_s)
             self.first = self.first or self._first(db)
             for objective, accounts in self.accounts:
-                for end, az, sent, share in slices(db, objective, since):
-                    accounts[az].add(end, Totals(watched[end], (1 - share) * watched[end], sent, (1 - share) * sent))
+                for end, az, totals in self._slices(db, objective, since, watched):
+                    accounts[az].add(end, totals)
         self._newest = max(watched, default=self._newest)
+
+    def _slices(
+        self, db: sqlite3.Connection, objective: Objective, since: float, watched: dict[float, float]
+    ) -> Iterator[Slice]:
+        if objective.selection is None:
+            yield from slices(db, objective, since, watched)
+            return
+        # Without counts, or with those of an earlier release, it has no data.
+        with suppress(sqlite3.OperationalError), _reading(self._series.with_name(SOURCES)) as of_sources:
+            yield from source_slices(of_sources, objective, objective.selection, since)
 
     def _first(self, db: sqlite3.Connection) -> dict[float, float]:
         ends = [end for (end,) in db.execute("SELECT DISTINCT end FROM fine ORDER BY end LIMIT 2")]
         if not ends:
             return {}
-        return {block_of(ends[0]): ends[0] - min([self._window_s(), *(end - ends[0] for end in ends[1:])])}
+        return {block_of(ends[0]): ends[0] - min([self._window_s, *(end - ends[0] for end in ends[1:])])}
 
-    def _window_s(self) -> float:
+    def _logged_window_s(self) -> float:
         """The window length logged at the canaries' last start."""
         events, _ = read_events(self._series.parents[1] / "events.jsonl")
         return next((float(event["window_s"]) for event in reversed(events) if "window_s" in event), COARSE_S)
+
+
+@contextmanager
+def _reading(path: Path) -> Iterator[sqlite3.Connection]:
+    with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True, timeout=0.2)) as db:
+        db.execute("BEGIN")  # all queries see the same windows
+        yield db
 
 
 @lru_cache(maxsize=2)
@@ -128,8 +149,11 @@ def _books(series: Path, objectives: bytes, inode: int, day: float) -> _Books:
 
 
 def _places(objective: Objective, seen: Sequence[str]) -> Sequence[str | None]:
-    named = sorted(set(objective.az))
-    return (named or sorted(seen)) if objective.by or len(named) == 1 else [None]
+    if not is_apart(objective):
+        return [None]
+    if objective.selection is not None:
+        return [*sorted(seen)] or [None]
+    return sorted(set(objective.az)) or sorted(seen)
 
 
 def budget_of(
@@ -146,6 +170,8 @@ def budget_of(
     # A rolling window that is not full yet has the rest before it: else the first error would overdraw it many times.
     to_come_s = since - begin if window.rolls else end - now
     totals, allowed = account.between(begin, now), 1 - objective.target
+    if objective.selection is not None:
+        read_only = ()
     lost, lately = _lost(objective, totals), _lost(objective, account.between(now - BURN_S, now))
     allowed_s, spent_s = allowed * (totals.watched_s + to_come_s), (lost or 0.0) * totals.watched_s
     return ErrorBudget(
@@ -162,15 +188,14 @@ def budget_of(
         left=None if lost is None else 1 - spent_s / allowed_s,
         burn_rate=None if lately is None else lately / allowed,
         read_only=tuple(name for name in read_only if az in (None, name) and name in (objective.az or read_only)),
+        source=objective.source if objective.selection else None,
     )
 
 
 def _lost(objective: Objective, totals: Totals) -> float | None:
-    if not totals.sent:
-        return None
-    return (
-        totals.failed / totals.sent if objective.budgeting_method == "Occurrences" else totals.lost_s / totals.watched_s
-    )
+    if objective.budgeting_method == "Occurrences":
+        return totals.failed / totals.sent if totals.sent else None
+    return totals.lost_s / totals.watched_s if totals.watched_s else None
 
 
 def most_spent(found: Sequence[ErrorBudget], limit: int) -> Sequence[ErrorBudget]:

@@ -20,6 +20,8 @@ class ProbeSchedule:
     window_s: float
     duration_s: float = math.inf
     """How long the canaries run at most."""
+    sources: Collection[str] | None = None
+    """The names of the sources; None if they are not known."""
 
     def operations_for(self, rule: Rule) -> list[str]:
         """The operations probed in one interval that match an alarm rule's zones and operations."""
@@ -54,6 +56,9 @@ def _of_composite(rule: Composite, dead: Collection[str]) -> str:
 
 
 def _of_probes(rule: Rule, schedule: ProbeSchedule) -> str:
+    if rule.selection is not None:
+        is_missing = schedule.sources is not None and rule.selection.source not in schedule.sources
+        return f"there is no source {rule.selection.source}; add it to 'sources' in a watch file" if is_missing else ""
     operations, zones = schedule.operations_for(rule), _zones_of(rule)
     if not operations:
         if rule.missing == "bad":

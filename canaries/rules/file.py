@@ -22,7 +22,8 @@ from blackstart.options import Strict
 from canaries.alarms.evaluation import Missing
 from canaries.rules.case import Case
 from canaries.rules.objective import Objective
-from canaries.rules.values import NAME, SHARE_PATTERN, Duration, LatencyLimit, Level, Operation, Share, Target, in_ms
+from canaries.rules.scope import FIELDS, Scope
+from canaries.rules.values import NAME, SHARE_PATTERN, Duration, LatencyLimit, Level, Share, Target, in_ms
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 RULES_MAX: Final = 100
@@ -168,7 +169,7 @@ class Clear(Strict):
     windows: Count | None = Field(default=None, description="recent good windows needed to clear the alarm")
 
 
-class AlertRule(Strict):
+class AlertRule(Scope):
     """One rule: exactly one of ``availability``, ``latency``, ``burn-rate`` and ``composite``."""
 
     alert: str = Field(pattern=NAME, description="the alarm's name")
@@ -176,9 +177,6 @@ class AlertRule(Strict):
     latency: LatencyRule | None = None
     burn_rate: BurnRateRule | None = None
     composite: CompositeRule | None = None
-    az: list[str] = Field(default=[], description="zones, or endpoints' names, that it looks at; by default all")
-    by: Literal["az"] | None = Field(default=None, description="an alarm for each of them, called NAME-AZ")
-    operations: list[Operation] = Field(default=[], description="only these count; by default all")
     missing: Missing = Field(
         default="keep", description="how a window without data counts; `keep`: the alarm keeps its state"
     )
@@ -195,9 +193,11 @@ class AlertRule(Strict):
         if sum(condition is not None for condition in conditions) != 1:
             raise ValueError("a rule has one of 'availability', 'latency', 'burn-rate' and 'composite'")
         if self.composite is not None:
-            fields = ("az", "by", "operations", "missing", "min_probes")
+            fields = (*FIELDS, "missing", "min_probes")
             if given := [name.replace("_", "-") for name in fields if name in self.model_fields_set]:
                 raise ValueError(f"'{given[0]}' belongs in the rules that a composite names")
+        if self.selection is not None and self.within_ms is not None:
+            raise ValueError("a source has no latency: that is for the canaries")
         self._check_clear()
         return self
 
@@ -245,6 +245,20 @@ class RulesFile(Strict):
         limits = {objective.within_ms for objective in self.objectives} | {rule.within_ms for rule in self.rules}
         return sorted(limit for limit in limits if limit is not None)
 
+    @property
+    def about_sources(self) -> list[str]:
+        """The names of the rules that need a source, with the composites that count them."""
+        names: list[str] = []
+        for rule in self.rules:
+            if rule.selection is not None or (rule.composite and set(rule.composite.alerts).intersection(names)):
+                names.append(rule.alert)
+        return names
+
+    @property
+    def about_canaries(self) -> list[AlertRule]:
+        """The other rules."""
+        return [rule for rule in self.rules if rule.alert not in self.about_sources]
+
     @model_validator(mode="before")
     @classmethod
     def with_objectives_written_out(cls, file: Any) -> Any:
@@ -256,7 +270,7 @@ class RulesFile(Strict):
         for index, rule in _blocks(file, "rules"):
             burn = rule.get("burn-rate")
             if isinstance(burn, dict) and (objective := named.get(str(burn.get("objective")))):
-                about: dict[str, Any] = {key: objective[key] for key in ("az", "by", "operations") if key in objective}
+                about: dict[str, Any] = {key: objective[key] for key in FIELDS if key in objective}
                 limit = {"within": objective["within"]} if "within" in objective else {}
                 rules[index] = {**about, **rule, "burn-rate": {**limit, **burn, "objective": objective.get("target")}}
         return {**file, "rules": rules}

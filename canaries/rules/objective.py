@@ -11,7 +11,8 @@ from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from blackstart.options import Strict
 from canaries.history.series import KEPT_S
-from canaries.rules.values import NAME, LatencyLimit, Operation, Share, Target, in_ms
+from canaries.rules.scope import Scope
+from canaries.rules.values import NAME, LatencyLimit, Share, Target, in_ms
 from reports.phrases import counted, latency
 
 MONTH: Final = "1M"
@@ -111,7 +112,7 @@ class TimeWindow(Strict):
         return begin.timestamp(), end.timestamp()
 
 
-class Objective(Strict):
+class Objective(Scope):
     """An objective for availability, or for latency."""
 
     name: str = Field(pattern=NAME, description="the name that rules refer to")
@@ -126,9 +127,6 @@ class Objective(Strict):
     time_slice_target: Share | None = Field(
         default=None, alias="timeSliceTarget", description="for `Timeslices`: availability from which a slice is good"
     )
-    az: list[str] = Field(default=[], description="zones, or endpoints' names, that it is about; by default all")
-    by: Literal["az"] | None = Field(default=None, description="a budget for each of them")
-    operations: list[Operation] = Field(default=[], description="only these count; by default all")
     within: LatencyLimit | None = Field(default=None, description="for latency: a slower answer counts as an error")
 
     @model_validator(mode="after")
@@ -136,6 +134,8 @@ class Objective(Strict):
         """Validate that ``budgetingMethod: Timeslices`` and ``timeSliceTarget`` are only given together."""
         if (self.budgeting_method == "Timeslices") != (self.time_slice_target is not None):
             raise ValueError("'timeSliceTarget' and 'budgetingMethod: Timeslices' go together")
+        if self.selection is not None and self.within is not None:
+            raise ValueError("a source has no latency: 'within' is for the canaries")
         return self
 
     @property

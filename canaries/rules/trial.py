@@ -52,6 +52,7 @@ def tried(file: RulesFile, document: Document) -> list[CaseOutcome]:
         except DocumentError as error:
             problems += [f"{problem} (in the test '{case.name}')" for problem in error.problems]
             continue
+        rules = tuple(rule for rule in rules if rule.alert not in file.about_sources)
         problems += _unfit(case, document, index, [rule.name for rule in rules])
         ready.append((case, rules))
     if problems:
@@ -72,7 +73,7 @@ def _unfit(case: Case, document: Document, index: int, names: Sequence[str]) -> 
     for name, states in case.alarms.items():
         where = document.where(("tests", index, "alarms", name))
         if name not in names:
-            yield f"{where}: no rule makes this alarm{suggest(name, names)}"
+            yield f"{where}: no rule on the canaries makes this alarm{suggest(name, names)}"
         if (length := sum(count for _, count in states)) > case.length:
             yield f"{where}: has {length} windows, and 'availability' {case.length}"
 

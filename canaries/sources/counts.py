@@ -83,11 +83,14 @@ class Counts(dict[Labels, Requests]):
             requests = self.setdefault(labels if has_room else OTHERS, Requests())
             setattr(requests, result, getattr(requests, result) + count)
 
+    def add_requests(self, labels: Labels, requests: Requests) -> None:
+        for result in RESULTS:
+            self.add(labels, result, getattr(requests, result))
+
     def add_all(self, other: Counts) -> None:
         """Add the requests of another span."""
         for labels, requests in other.items():
-            for result in RESULTS:
-                self.add(labels, result, getattr(requests, result))
+            self.add_requests(labels, requests)
         self.unanswered += other.unanswered
 
 
@@ -159,6 +162,10 @@ class Source:
 
     def follow(self) -> None:
         """Is called every second between two counts, for what may vanish if it is not read in time."""
+
+    def trial(self) -> str:
+        """Read once without changing anything, and say what was found. Raises :class:`UnreadableSource`."""
+        raise NotImplementedError
 
     def close(self) -> None:
         """Release what the source holds."""

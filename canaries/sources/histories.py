@@ -14,6 +14,7 @@ import google_crc32c
 import msgspec
 
 from canaries.sources.counts import Counts, Labels, Source, Span, UnreadableSource, result_of
+from reports.phrases import counted
 from reports.rundir.history import FRAME_BYTES_MAX, FRAME_HEADER, MAGIC
 
 INVOKE: Final = 0
@@ -32,8 +33,7 @@ class Histories(Source):
 
     def count(self, span: Span) -> Counts:
         """Count one window's requests in the history files; call in window order. Raises :class:`UnreadableSource`."""
-        if not self._directory.is_dir():
-            raise UnreadableSource(f"has no directory {self._directory}")
+        self._require_directory()
         counts = Counts()
         growing = [path for path, size in self._sizes().items() if size != self._stale.get(path)]
         self._files = {path: self._files.get(path) or _History() for path in growing}
@@ -47,6 +47,14 @@ class Histories(Source):
                 history.damaged = True
                 raise UnreadableSource(f"cannot read {path}, and goes on without it: {error}") from error
         return counts
+
+    def trial(self) -> str:
+        self._require_directory()
+        return f"it has {counted(len(self._sizes()), 'history', 'histories')}"
+
+    def _require_directory(self) -> None:
+        if not self._directory.is_dir():
+            raise UnreadableSource(f"has no directory {self._directory}")
 
     def _sizes(self) -> dict[Path, int]:
         sizes = {}

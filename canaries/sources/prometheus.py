@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import math
+import time
 from typing import Final, Generic, TypeVar
 
 import msgspec
 
 from canaries.sources.api import DIRECT, Access, Api, plain
-from canaries.sources.counts import RESULTS, Counts, Labels, Result, Source, Span, UnreadableSource
+from canaries.sources.counts import RESULTS, Counts, Labels, Result, Source, Span, UnreadableSource, together
 
 WINDOW: Final = "$window"
 QUERY: Final = f"increase(blackstart_requests_total[{WINDOW}])"
 LIMIT_S: Final = 10.0
+TRIAL_S: Final = 300.0
 _RESULTS: Final[dict[str, Result]] = {result: result for result in RESULTS}
 S = TypeVar("S")
 
@@ -68,6 +70,12 @@ class Prometheus(Source):
             if 0 < series.value[1] < math.inf:
                 counts.add(Labels(*(plain(said.get(name, "")) for name in Labels._fields)), result, series.value[1])
         return counts
+
+    def trial(self) -> str:
+        requests = together(self.count(Span(0.0, TRIAL_S, time.time())).values())
+        if not requests.total:
+            raise UnreadableSource("counts no request in the last five minutes")
+        return f"it counts {requests.total:,.0f} requests in the last five minutes"
 
     def values(self, at_wall: float) -> list[float]:
         """The value of each series that the query gives. Raises :class:`UnreadableSource`."""

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
-from queue import SimpleQueue
+from collections.abc import Iterator, Mapping
+from contextlib import closing, suppress
+from queue import Empty, SimpleQueue
 from typing import Final
 
-from canaries.sources.counts import Counts, SourceReading, Span, UnreadableSource
+from canaries.sources.counts import Counts, Source, SourceReading, Span, UnreadableSource
 
 BEHIND_MAX: Final = 3
-"""Windows that may wait for a source."""
-Source = Callable[[Span], Counts]
+"""Spans that may wait for a source."""
+FOLLOW_S: Final = 1.0
 
 
 class Readers:
@@ -25,13 +26,12 @@ class Readers:
         for thread in self._threads:
             thread.start()
 
-    def ask(self, span: Span) -> None:
-        """Ask every data source's reader thread for the request counts of a time window, without blocking."""
-        for name, asked in self._asked.items():
-            if asked.qsize() < BEHIND_MAX:
-                asked.put(span)
-            else:
-                self._read.put(span.reading(name, Counts(), "takes longer than a window to answer"))
+    def ask(self, name: str, span: Span) -> None:
+        """Ask a data source's reader thread for the request counts of a span of time, without blocking."""
+        if self._asked[name].qsize() < BEHIND_MAX:
+            self._asked[name].put(span)
+        else:
+            self._read.put(span.reading(name, Counts(), "takes too long to answer"))
 
     def readings(self) -> Iterator[SourceReading]:
         """Yield the source readings that have arrived since the last call."""
@@ -46,12 +46,19 @@ class Readers:
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
 
-    def _serve(self, name: str, count: Source) -> None:
-        while (span := self._asked[name].get()) is not None:
-            try:
-                self._read.put(span.reading(name, count(span)))
-            except Exception as error:  # a thread that died would leave its last figures standing
-                problem = (
-                    str(error) if isinstance(error, UnreadableSource) else f"cannot be read: {type(error).__name__}"
-                )
-                self._read.put(span.reading(name, Counts(), problem))
+    def _serve(self, name: str, source: Source) -> None:
+        with closing(source):
+            while (span := self._next_span(name, source)) is not None:
+                try:
+                    self._read.put(span.reading(name, source.count(span)))
+                except UnreadableSource as error:
+                    self._read.put(span.reading(name, Counts(), str(error)))
+                except Exception as error:  # a thread that died would leave its last figures standing
+                    self._read.put(span.reading(name, Counts(), f"cannot be read: {type(error).__name__}"))
+
+    def _next_span(self, name: str, source: Source) -> Span | None:
+        while True:
+            with suppress(Empty):
+                return self._asked[name].get(timeout=FOLLOW_S)
+            with suppress(Exception):  # the next count says what is wrong
+                source.follow()

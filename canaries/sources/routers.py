@@ -6,7 +6,7 @@ import re
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final
+from typing import Final, NamedTuple
 
 from blackstart._shared.phrases import counted
 from canaries.sources.api import Access, Api
@@ -26,6 +26,16 @@ _LABEL: Final = re.compile(r'\b(\w+)="([^"]*)"')
 
 _Router = tuple[str, str]
 """A URL and a node's name: an embedded cluster answers for all its nodes at one URL."""
+
+
+class RouterMetrics(NamedTuple):
+    """The URLs of the metrics of a cluster's routers, and the file with the header that they need, if any."""
+
+    urls: Sequence[str] = ()
+    authorization: str | None = None
+
+
+NO_ROUTERS: Final = RouterMetrics()
 
 
 class Routers(Source):

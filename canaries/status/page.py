@@ -11,17 +11,16 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from canaries.alarms.availability import Count
 from canaries.alarms.watchdog import SILENT
 from canaries.history.catalog import Catalog, Entry
 from canaries.history.incidents import Incident, read_incidents
-from canaries.history.series import KEPT_S
+from canaries.history.series import KEPT_S, Uptime
 from canaries.history.uptime import DAY_S, DAYS, DailyUptime
-from reports.phrases import percent, shortened
+from reports.phrases import percent, shortened, span
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
 HEADLINES: Final = {
@@ -34,6 +33,16 @@ HEADLINES: Final = {
 """By state, the worst first."""
 INCIDENTS_MAX: Final = 20
 SAME_TIME_S: Final = 60
+WATCHED_MIN: Final = 0.9
+"""A day of which less was watched says so."""
+
+
+class Day(NamedTuple):
+    """One bar of an endpoint's uptime. It has ``watched_s`` if much of it was not watched."""
+
+    begin: float
+    share: float | None
+    watched_s: float | None
 
 
 class StatusPage:
@@ -50,7 +59,7 @@ class StatusPage:
         environment = Environment(
             loader=FileSystemLoader(TEMPLATES), autoescape=True, undefined=StrictUndefined, trim_blocks=True
         )
-        environment.filters.update(utc=_utc, percent=percent, shortened=shortened)
+        environment.filters.update(utc=_utc, percent=percent, shortened=shortened, span=span)
         self._template = environment.get_template("index.html.j2")
 
     def write(self, catalog: Catalog, firing: Sequence[Incident], answering: Collection[str], now: float) -> None:
@@ -106,13 +115,17 @@ class StatusPage:
         return states
 
     def _days(self, entry: Entry, now: float) -> dict[str, Any]:
-        today, total, days = int(now // DAY_S), Count(), []
+        today, total, days = int(now // DAY_S), Uptime(), []
         for day in range(today - DAYS + 1, today + 1):
-            count = self._uptime.count(entry.name, day)
-            total.sent += count.sent
-            total.good += count.good
-            days.append((day * DAY_S, count.share))
-        return {"days": days, "uptime": total.share}
+            uptime, begin = self._uptime.of(entry.name, day), day * DAY_S
+            total.add(uptime.watched_s, uptime.lost_s)
+            # Earlier releases have not kept how long they watched.
+            is_timed = begin + DAY_S >= self._uptime.timed_from
+            is_partial = is_timed and uptime.watched_s < WATCHED_MIN * min(DAY_S, now - begin)
+            days.append(Day(begin, uptime.share, uptime.watched_s if is_partial else None))
+        watched_days = [day for day in days if day.share is not None]
+        is_thin = watched_days and all(day.watched_s is not None for day in watched_days)
+        return {"days": days, "uptime": total.share, "watched_s": total.watched_s if is_thin else None}
 
 
 def _worst(states: Sequence[str]) -> str:
@@ -128,7 +141,7 @@ def _state_during(incident: Incident) -> str:
 
 
 def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Open incidents, then the newest. Alarms that fired and cleared in the same minutes make one row."""
+    """Open incidents, then the newest. Those that began and ended in the same minutes make one row."""
     rows: dict[tuple[bool, float, float, str], dict[str, Any]] = {}
     outages = defaultdict(list)
     for incident in incidents:
@@ -140,18 +153,20 @@ def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> 
             continue
         if incident.topic == "latency" and any(_explains(outage, incident) for outage in outages[incident.endpoint]):
             continue
-        key = (incident.cleared is None, incident.fired // SAME_TIME_S, (incident.cleared or 0) // SAME_TIME_S, state)
-        row = rows.setdefault(key, {"state": state, "begin": incident.fired, "end": incident.cleared, "titles": set()})
+        key = (incident.ended is None, incident.began // SAME_TIME_S, (incident.ended or 0) // SAME_TIME_S, state)
+        row = rows.setdefault(key, {"state": state, "begin": incident.began, "end": incident.ended, "titles": set()})
         row["titles"].add(titles[incident.endpoint])
     return [rows[key] for key in sorted(rows, reverse=True)[:INCIDENTS_MAX]]
 
 
 def _explains(outage: Incident, slowness: Incident) -> bool:
     """Whether a latency alarm only repeats an outage: a user's rule counts failed requests as slow."""
-    begins_with_it = slowness.fired >= outage.fired - SAME_TIME_S
-    if outage.cleared is None:
-        return begins_with_it and (slowness.cleared is None or slowness.cleared >= outage.fired)
-    return begins_with_it and slowness.cleared is not None and slowness.cleared <= outage.cleared + SAME_TIME_S
+    begins_with_it = slowness.began >= outage.began - SAME_TIME_S
+    if outage.ended is None:
+        return begins_with_it and (slowness.ended is None or slowness.ended >= outage.began)
+    if slowness.ended is None:  # its windows outlast the outage's alarm
+        return begins_with_it and slowness.began <= outage.ended
+    return begins_with_it and slowness.ended <= outage.ended + SAME_TIME_S
 
 
 def _maintenance_rows(catalog: Catalog, titles: Mapping[str, str], now: float) -> list[dict[str, Any]]:

@@ -16,10 +16,9 @@ operations: [put, get, eget, update, query, transaction, delete]
 interval: 1s
 window: 5m
 table: blackstart-canaries
-# What servers and clients measured themselves:
+alarm: {failures: 3, windows: true}
+# The requests of real customers:
 # sources:
-#   - name: servers
-#     prometheus: http://127.0.0.1:9090
-#     query: increase(blackstart_requests_total[$window])
-#   - name: clients
-#     histories: runs
+#   - {name: web, access-log: /var/log/nginx/access.log, alarms: true}
+#   - {name: api, prometheus: "http://127.0.0.1:9090", metric: http_requests_total, match: {job: api}}
+#   - {name: clients, histories: runs}

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from blackstart.errors import InputError
 from canaries.history.catalog import Entry
 from canaries.masking import masked, secrets_of
-from canaries.watch.endpoint import Resolved, WatchedEndpoint
+from canaries.watch.endpoint import AlarmSettings, Resolved, WatchedEndpoint
 
 
 def resolved(entry: WatchedEndpoint, variables: Mapping[str, str]) -> Resolved:
@@ -52,8 +52,8 @@ def _masked_url(url: str, secrets: Mapping[str, str]) -> str:
     return f"{scheme}://{host}{slash}{masked(path, secrets)}"
 
 
-def catalog_entry(entry: WatchedEndpoint, url: str, interval_s: float) -> Entry:
-    """``interval_s`` is the file's. Raises :class:`InputError`."""
+def catalog_entry(entry: WatchedEndpoint, url: str, interval_s: float, alarm: AlarmSettings) -> Entry:
+    """``interval_s`` and ``alarm`` are the file's. Raises :class:`InputError`."""
     targets = Path(entry.targets).expanduser().resolve() if entry.targets else None
     if targets is not None and not targets.is_file():
         raise InputError(f"endpoint {entry.called}: there is no target file {targets}")
@@ -67,4 +67,6 @@ def catalog_entry(entry: WatchedEndpoint, url: str, interval_s: float) -> Entry:
         interval_s=entry.interval or interval_s,
         latency_ms=entry.latency and entry.latency * 1000,
         targets=str(targets or ""),
+        failures=entry.alarm.failures or alarm.failures,
+        has_windows=(alarm.windows if entry.alarm.windows is None else entry.alarm.windows) is not False,
     )

@@ -102,6 +102,11 @@ class SecondSource(Strict):
         return next(kind for kind in KINDS if getattr(self, kind) is not None)
 
     @property
+    def needs_requests(self) -> bool:
+        """Whether a time without requests cannot be told from a mistake in the source's settings."""
+        return self.is_query or self.histories is not None
+
+    @property
     def is_query(self) -> bool:
         """Whether Prometheus works out its counts, by PromQL."""
         return self.prometheus is not None and self.metric is None

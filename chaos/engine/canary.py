@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 
 from blackstart.errors import PlatformError
 from canaries.alarms.availability import Window
-from canaries.alarms.board import AlarmBoard, alarm_of, event_of
+from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import ZONE
-from canaries.alarms.watchdog import Watchdog
+from canaries.alarms.events import alarm_of, event_of
+from canaries.alarms.watchdog import Watchdog, silence_limit_s
 from canaries.fleet import CanaryFailed, CanaryFleet
 from loadgen.fleet import Launcher
 from reports.rundir.clock import boot_s
@@ -136,7 +137,7 @@ def open_board(
     def record(window: Window) -> None:
         emit("window", **event_of(window, zones))
 
-    watchdog = Watchdog(canaries, zones, each=ZONE, interval_s=spec.interval, window_s=spec.window, grace_s=grace_s)
+    watchdog = Watchdog(canaries, dict.fromkeys(zones, silence_limit_s(spec.interval, grace_s)), each=ZONE)
     board = AlarmBoard(
         zones,
         begin_s,

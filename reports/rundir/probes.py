@@ -1,6 +1,6 @@
 """``canaries/<az>.jsonl``: every probe of one zone's canary, a JSON object a line, written when its answer is known.
 
-Lines with an ``event`` (``ready``, ``finished``, ``condition``, ``note``, ``undecided``) are no probes.
+Lines with an ``event`` (``ready``, ``finished``, ``condition``, ``note``, ``undecided``, ``stall``) are no probes.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     ``connect`` and ``tls`` of a fresh connection, ``first_byte``, and the rest of the ``answer``. Under a watch file,
     client errors and throttles are ``excused``: by AWS's rules they cost no availability.
     ``certificate_expires`` is in Unix seconds. ``answer`` is the beginning of a wrong one, with secrets masked.
+    A ``repeat`` was sent out of turn, after a failure, and counts in no window.
     """
 
     boot: float
@@ -42,6 +43,7 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     excused: bool | msgspec.UnsetType = msgspec.UNSET
     certificate_expires: float | msgspec.UnsetType = msgspec.UNSET
     answer: str | msgspec.UnsetType = msgspec.UNSET
+    repeat: bool | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def good(self) -> bool:

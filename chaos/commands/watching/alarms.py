@@ -30,7 +30,7 @@ from chaos.commands.options import AsJson
 from chaos.commands.watching.budgets import print_budgets
 from chaos.commands.watching.request import WatchRequest, checked, wanted_by
 from chaos.commands.watching.rules import LocatedRules
-from reports.phrases import counted
+from reports.phrases import counted, listed
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"
 app = typer.Typer(
@@ -94,7 +94,8 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
 
 
 def refuse_never_firing(rules: LocatedRules, watch: WatchRequest) -> None:
-    rules.refuse_never_firing(watch.endpoints, watch.probing.operations, watch.spec)
+    sources = [source.name for source in watch.sources] if watch.watch_file else None
+    rules.refuse_never_firing(watch.endpoints, watch.probing.operations, watch.spec, sources)
 
 
 def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
@@ -105,6 +106,8 @@ def caveats(rules: LocatedRules, watch: WatchRequest | None) -> Iterator[str]:
         except DocumentError as error:  # not refused, because other settings may suit the rule
             yield from (f"warning: with the canaries' default settings: {problem}" for problem in error.problems)
         yield "not checked: whether your canaries send the probes that the rules need; give --watch or --interval"
+    if names := rules.file.about_sources:
+        yield f"not tested: {listed(names)}, since tests have only the canaries' probes"
     zones = "" if watch and watch.endpoints else "which zones or endpoints exist, and "
     yield f"not checked: {zones}which operations an endpoint lacks or denies"
 
@@ -148,11 +151,13 @@ def export(
         return
     spec = checked({"window": window, "interval": "100ms"})  # whatever their interval is
     rules, document = (None, None) if file is None else load(file)
-    if rules is None or not rules.rules:
+    left_out = [f"{name}: left out, since it is about a source" for name in (rules.about_sources if rules else ())]
+    if rules is None or not rules.about_canaries:
         rules = built_in(spec.threshold, "endpoint" if endpoints else ZONE)
     if tests is None:
         made = exported(rules, spec.window, document)
-        print_yaml(made.groups, [*made.differs, ExportedRules(window_s=spec.window, rules=rules.rules).remark()])
+        origin = ExportedRules(window_s=spec.window, rules=rules.about_canaries)
+        print_yaml(made.groups, [*made.differs, *left_out, origin.remark()])
     elif not rules.tests:
         raise InputError("there are no tests to print", hint="'blackstart schema rules --example' has some.")
     else:

@@ -1,6 +1,6 @@
 """``blackstart canaries --show RUN``: prints the availability that the canaries of every source have recorded.
 
-It is broken down by service, table, zone, endpoint and operation.
+It is broken down by service, table, route, zone, endpoint and operation.
 """
 
 from __future__ import annotations
@@ -18,11 +18,15 @@ from rich.text import Text
 
 from blackstart._shared.documents.units import parse_duration
 from blackstart.errors import InputError
+from canaries.alarms.evaluation import REGIONAL
+from canaries.history.incidents import Incident, read_incidents
 from canaries.history.series import COARSE_S, block_of
 from canaries.sources.breakdown import LabelledRequests, read_breakdown
 from canaries.sources.store import COLUMNS, FILE
 from chaos.commands.terminal import results
-from reports.phrases import percent
+from reports.phrases import moment, percent, span
+
+INCIDENTS_MAX = 20
 
 ShowOption = Annotated[
     str | None,
@@ -52,8 +56,10 @@ def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_
         raise InputError(f"--last: {error}") from None
     store = _store_of(run, out)
     parts = read_breakdown(store, names, since)
+    incidents = [one for one in read_incidents(store.parent, since=since) if _is_worth_listing(one)]
     if as_json:
-        print(json.dumps({"schema": 1, "run": str(store.parents[1]), "rows": [_row(part, names) for part in parts]}))
+        rows = {"rows": [_row(part, names) for part in parts], "incidents": list(map(_incident_row, incidents))}
+        print(json.dumps({"schema": 1, "run": str(store.parents[1]), **rows}))
     elif not parts:
         print(f"no data: no window with requests has ended {f'in the last {last}' if last else 'yet'}")
     else:
@@ -64,6 +70,26 @@ def show_breakdown(run: str, out: Path, by: str | None, last: str | None, *, as_
         people = results()
         people.width = 1000
         people.print(_table(parts, names))
+        if incidents:
+            people.print("", _incidents_table(incidents[:INCIDENTS_MAX]))
+
+
+def _is_worth_listing(incident: Incident) -> bool:
+    """Whether it is about what customers get. The alarm on all endpoints would repeat theirs."""
+    return incident.topic in ("availability", "latency", "data") and incident.name != REGIONAL
+
+
+def _incident_row(incident: Incident) -> dict[str, Any]:
+    times = {name: getattr(incident, name) for name in ("began", "ended", "fired", "cleared")}
+    return {"alarm": incident.name, "endpoint": incident.endpoint or None, **times, "why": incident.why}
+
+
+def _incidents_table(incidents: Sequence[Incident]) -> Table:
+    table = Table("incident", "began", "lasted", box=None, pad_edge=False)
+    for incident in incidents:
+        lasted = "not over" if incident.ended is None else span(incident.ended - incident.began)
+        table.add_row(Text(incident.name), moment(incident.began), lasted)
+    return table
 
 
 def _period(last: str, since_wall: float) -> str:

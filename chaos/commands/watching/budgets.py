@@ -65,7 +65,16 @@ def _show(budgets: Sequence[ErrorBudget]) -> None:
     since = datetime.fromtimestamp(min(budget.since for budget in budgets), UTC)
     mark = reads_only_mark([name for budget in budgets for name in budget.read_only])
     print(f"\n{budgets[0].title}: {budgets[0].promise}, since {since:%Y-%m-%d %H:%M} UTC{mark}")
-    table = Table("az", "watched", "available", "spent", "left", "burn, last hour", box=None, header_style="dim")
+    table = Table(
+        f"source {budgets[0].source}" if budgets[0].source else "az",
+        "watched",
+        "available",
+        "spent",
+        "left",
+        "burn, last hour",
+        box=None,
+        header_style="dim",
+    )
     for it in budgets:
         cells = ["no data"]
         if it.availability is not None and it.left is not None:

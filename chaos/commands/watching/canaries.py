@@ -31,6 +31,7 @@ from canaries.monitor.summary import summary
 from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile, load
 from canaries.orders import ServiceOrders
+from canaries.sources.opening import routers_of
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
@@ -39,6 +40,7 @@ from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, 
 from chaos.commands.watching.edits import Edition, Edits, NotifyEdits, active_faults
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, tell_receivers, warn
+from chaos.commands.watching.output import unblocked_stderr
 from chaos.commands.watching.request import WatchRequest, wanted_by
 from chaos.commands.watching.restart_command import command_of
 from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
@@ -208,10 +210,13 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
     """Run the canaries for so long, or until Ctrl-C. ``again`` is the command that restarts them."""
     wanted, writers, watchlist = edits.current
     spec, notify_edits = wanted.spec, reporting.notify_edits
+    for source in wanted.sources:
+        routers_of(source, edits.watched.routers)
     writers.prepare()
     canary_run = CanaryRun(edits.watched, reporting.out, again)
     edits.store_objectives(canary_run)
     with (
+        unblocked_stderr(),
         hangup_interrupts(),
         reloading({edits.reloader: edits.load, notify_edits.reloader: notify_edits.load}),
         registered(edits.watched) as use,
@@ -269,7 +274,7 @@ def running(
             backlog.write(partial(take_over_series, watched, run))
         with (
             closing(Series(run.canaries / "series.sqlite")) as series,
-            closing(Overview(run.canaries, endpoints, wanted.table, wanted.sources, backlog.write)) as overview,
+            closing(overview_of(canary_run, endpoints, wanted)) as overview,
         ):
             fleet.launch(watched.launcher)
             fleet.await_ready(READY_LIMIT_S)
@@ -286,6 +291,11 @@ def running(
         fleet.kill()
         companion.close()
         canary_run.close(ended)
+
+
+def overview_of(canary_run: CanaryRun, endpoints: Sequence[Endpoint], wanted: WatchRequest) -> Overview:
+    directory, routers = canary_run.run.canaries, canary_run.watched.routers
+    return Overview(directory, endpoints, wanted.table, wanted.sources, canary_run.backlog.write, routers)
 
 
 def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
-from pydantic import TypeAdapter, ValidationError, model_validator
+from pydantic import TypeAdapter, ValidationError, field_validator, model_validator
 
 from blackstart.errors import InputError
-from canaries.alarms.availability import overdue_after
-from canaries.config import FRESH_EVERY, TABLE, Endpoint, Probing
+from canaries.alarms.availability import overdue_after, window_for
+from canaries.config import FRESH_EVERY, INTERVAL_MAX_S, TABLE, Endpoint, Probing
 from canaries.dynamodb.plan import ALL_OPERATIONS
 from canaries.kinds.journey import JourneyEndpoint
 from canaries.masking import masked, secrets_of
@@ -18,7 +18,7 @@ from canaries.monitor.endpoints import parse_endpoints
 from canaries.monitor.watchlist import Watchlist
 from canaries.orders import Service
 from canaries.watch.argument import entry_of
-from canaries.watch.endpoint import Resolved, WatchedEndpoint
+from canaries.watch.endpoint import AlarmSettings, Resolved, WatchedEndpoint
 from canaries.watch.file import KIND, WatchFile, load
 from canaries.watch.maintenance import PlannedPeriod, is_chosen
 from canaries.watch.registry import AnyEndpoint
@@ -26,16 +26,24 @@ from canaries.watch.resolving import catalog_entry, resolved
 from canaries.watch.source import SecondSource
 from chaos.playbook.model import CanarySpec
 
+WINDOW_MIN_S = 0.2
+
 
 class EndpointCanarySpec(CanarySpec):
     """Settings of the endpoint canary, which probes every endpoint in each interval."""
 
+    @field_validator("interval")
+    @classmethod
+    def interval_bounds(cls, value: float) -> float:
+        if not 0.1 <= value <= INTERVAL_MAX_S:
+            raise ValueError("a canary's interval must be between 100ms and 1d")
+        return value
+
     @model_validator(mode="after")
     def window_of_some_rounds(self) -> EndpointCanarySpec:
-        """Validate that an alarm window spans at least two probe intervals. Overrides the rule for zones."""
-        if self.window < 2 * self.interval * (1 - 1e-9):
-            remedy = f"set 'window' to {2 * self.interval:g}s or more, here or in the watch file"
-            raise ValueError(f"a window holds at least two intervals, or some would be without a request; {remedy}")
+        """Overrides the rule for zones: each endpoint gets a window that fits its interval."""
+        if self.window < WINDOW_MIN_S * (1 - 1e-9):
+            raise ValueError("a window lasts at least 200ms")
         return self
 
 
@@ -90,7 +98,7 @@ def wanted_by(
     for entry in file.endpoints:
         one = resolved(_limited(entry, write_limit), file.variables)
         found.append(one._replace(endpoint=_timed(one.endpoint, entry, spec)))
-        entries.append(catalog_entry(entry, one.endpoint.url, spec.interval))
+        entries.append(catalog_entry(entry, one.endpoint.url, spec.interval, file.alarm))
     maintenance, silences = (_masked(periods, file) for periods in (file.maintenance, file.silences))
     watchlist = Watchlist(entries, maintenance, silences, file.status_page, warnings=[*_idle_parts(file)])
     wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file, watchlist=watchlist)
@@ -109,10 +117,7 @@ def _timed(endpoint: Endpoint, entry: WatchedEndpoint, spec: CanarySpec) -> Endp
     if not (endpoint.steps or entry.interval or entry.timeout):
         return endpoint
     interval_s, timeout_s = entry.interval or spec.interval, entry.timeout or spec.timeout
-    if entry.interval and spec.window < 2 * interval_s:
-        hint = f"Set 'window' to {2 * interval_s:g}s or more."
-        raise InputError(f"endpoint {endpoint.az}: a window must hold two of its intervals", hint=hint)
-    limit_s = overdue_after(timeout_s, spec.window)
+    limit_s = overdue_after(timeout_s, window_for(interval_s, spec.window))
     return msgspec.structs.replace(endpoint, interval_s=interval_s, timeout_s=timeout_s, limit_s=limit_s)
 
 
@@ -120,9 +125,12 @@ def _idle_parts(file: WatchFile) -> Iterator[str]:
     """Warnings of what may be misread or has no effect. As errors, they could stop a restart."""
     yield from file.warnings
     names = [(entry.called, entry.group) for entry in file.endpoints]
+    names += [(source.name, "") for source in file.sources if names]
     for pattern in {pattern: None for period in (*file.maintenance, *file.silences) for pattern in period.endpoints}:
         if names and not any(is_chosen([pattern], *endpoint) for endpoint in names):
-            yield f"maintenance or a silence is planned for '{pattern}', which is no endpoint or group"
+            yield f"maintenance or a silence is planned for '{pattern}', which is no endpoint, group or source"
+    if not file.endpoints and file.alarm != AlarmSettings():
+        yield "'alarm' is for endpoints: the alarms of a cluster's zones go by windows"
     if file.status_page and not any(entry.public for entry in file.endpoints):
         yield "the status page is empty: give endpoints a 'title' and 'public: true'"
 

@@ -10,6 +10,7 @@ import typer
 from blackstart._shared.documents.problems import DocumentError
 from blackstart._shared.documents.tree import Document
 from blackstart.errors import InputError
+from canaries.alarms.availability import window_for
 from canaries.alarms.evaluation import Rule
 from canaries.config import Endpoint
 from canaries.rules.applied import applied, unknown_zones
@@ -37,13 +38,17 @@ class LocatedRules(NamedTuple):
         return applied(self.file, self.document, zones, window_s, strict=False), warnings
 
     def refuse_never_firing(
-        self, endpoints: Sequence[Endpoint], operations: Sequence[OpName], spec: CanarySpec
+        self,
+        endpoints: Sequence[Endpoint],
+        operations: Sequence[OpName],
+        spec: CanarySpec,
+        sources: Sequence[str] | None,
     ) -> None:
         """Raise an error for users that names each rule which can never fire with these canaries."""
         endpoints = endpoints or [Endpoint(zone, "") for zone in self._zones_of_cluster()]
         sent = {endpoint.az: endpoint.probed_with(operations) for endpoint in endpoints}
         rules = applied(self.file, self.document, sent, spec.window)
-        schedule = ProbeSchedule(sent, spec.interval, spec.window)
+        schedule = ProbeSchedule(sent, spec.interval, window_for(spec.interval, spec.window), sources=sources)
         dead = never_firing(rules, schedule)
         places = {rule.alert: self.document.where(("rules", at)) for at, rule in enumerate(self.file.rules)}
         if problems := [f"{places[rule.alert]}: {dead[rule.name]}" for rule in rules if rule.name in dead]:
@@ -52,7 +57,7 @@ class LocatedRules(NamedTuple):
     def _zones_of_cluster(self) -> list[str]:
         """Guess the cluster's zones without querying it: every zone that the rules file names, and at least three."""
         named = {place.partition("/")[0] for case in self.file.tests for place in case.availability}
-        named.update(*(rule.az for rule in self.file.rules), *(objective.az for objective in self.file.objectives))
+        named.update(*(scope.az for scope in (*self.file.rules, *self.file.objectives) if scope.selection is None))
         return [*dict.fromkeys([*sorted(named), *USUAL_ZONES])][: max(len(named), len(USUAL_ZONES))]
 
 

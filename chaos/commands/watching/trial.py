@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import closing
 from functools import partial
 from typing import Annotated, Any, Final
 
@@ -11,16 +12,18 @@ import typer
 
 from blackstart.errors import ExitCode, InputError
 from canaries.alarms.availability import overdue_after
-from canaries.alarms.board import AlarmBoard
-from canaries.alarms.watchdog import DISK_FULL, Watchdog
+from canaries.alarms.watchdog import DISK_FULL, STALLED
 from canaries.config import CANARY
-from canaries.history.catalog import Entry
+from canaries.monitor.boards import BoardSettings, board_of, entries_of
 from canaries.monitor.canary_run import MonitorTarget
 from canaries.monitor.endpoint_tables import objection_to
 from canaries.monitor.loop import REFUSED
 from canaries.monitor.trial import Trial
 from canaries.notify.file import NotifyFile, load
 from canaries.notify.routing import Routing, route
+from canaries.sources.counts import UnreadableSource
+from canaries.sources.opening import opened
+from canaries.watch.source import SecondSource
 from chaos.commands.watching.edits import Edition
 from chaos.commands.watching.notify import try_receivers, warn
 from reports.phrases import listed
@@ -51,6 +54,12 @@ def try_everything(
             warnings += row.pop("warnings")
             if not as_json:
                 print(_endpoint_line(row, has_receivers=file is not None), flush=True)
+        ruled = {rule.selection.source for rule in monitor[0].watchlist.rules if rule.selection}
+        for source in monitor[0].wanted.sources:
+            row = _source_row(source, source.alarms or source.name in ruled)
+            result.setdefault("sources", []).append(row)
+            if not as_json:
+                print(_source_line(row), flush=True)
     result["receivers"] = try_receivers(file, secrets) if file and secrets else []
     if as_json:
         print(json.dumps(result))
@@ -59,7 +68,7 @@ def try_everything(
             print(_receiver_line(row), flush=True)
     for text in warnings:
         warn(f"warning: {text}")
-    has_failed = any(row["result"] == "failed" for row in result.get("endpoints", ()))
+    has_failed = any(row["result"] == "failed" for row in [*result.get("endpoints", ()), *result.get("sources", ())])
     has_failed |= not all(row["ok"] for row in result["receivers"])
     return int(ExitCode.FAILED if has_failed else ExitCode.PASSED)
 
@@ -78,22 +87,27 @@ def _endpoint_rows(
 def _routing_of(file: NotifyFile, edition: Edition, watched: MonitorTarget) -> Routing:
     """Route the alarms that the monitor would have."""
     wanted, watchlist, spec = edition.wanted, edition.watchlist, edition.wanted.spec
-    entries = {one.az: Entry(name=one.az, interval_s=spec.interval) for one in wanted.endpoints}
-    entries |= {entry.name: entry for entry in watchlist.entries}
-    times: dict[str, Any] = {"window_s": spec.window, "grace_s": 0.0, "each": watched.each}
-    reported = (DISK_FULL, *REFUSED.values())
-    board = AlarmBoard(
-        entries,
-        0.0,
-        **times,
-        threshold=spec.threshold,
-        rules=[*watchlist.latency_rules, *watchlist.rules],
-        excusing=wanted.probing.excusing,
-        watchdog=Watchdog([CANARY], entries, interval_s=spec.interval, reported=reported, **times),
-        services=[endpoint for endpoint in wanted.endpoints if endpoint.steps],
-        disabled=watchlist.disabled,
+    entries = entries_of(wanted.endpoints, watchlist, spec.interval)
+    reported = (DISK_FULL, STALLED, *REFUSED.values())
+    settings = BoardSettings(
+        [CANARY], watched.each, spec.window, spec.threshold, wanted.probing, wanted.sources, reported
     )
-    return route(file, list(entries.values()), [alarm.rule for alarm in board.alarms], watched.label, watched.each)
+    board = board_of(settings, wanted.endpoints, entries, watchlist)
+    return route(file, list(entries.values()), board.rules(), watched.label, watched.each)
+
+
+def _source_row(source: SecondSource, is_judged: bool) -> Row:
+    try:
+        with closing(opened(source)) as reader:
+            result, why = "ok", reader.trial()
+    except UnreadableSource as error:
+        result, why = "failed", f"it {error}"
+    return {"name": source.name, "result": result, "why": why, "alarms": is_judged}
+
+
+def _source_line(row: Row) -> str:
+    paging = "" if row["alarms"] else "; its errors page nobody: give it 'alarms: true'"
+    return f"{MARKS[row['result']]:<8}source {row['name']}: {row['why']}{paging}"
 
 
 def _endpoint_line(row: Row, *, has_receivers: bool) -> str:

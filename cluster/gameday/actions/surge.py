@@ -16,7 +16,7 @@ SENT_SHARE_MIN = 0.8
 
 
 class Surging:
-    """The action for a surge in the load's request rate, run and verified like a fault. It is the sum of its ``parts``."""
+    """The action for a surge in the load's request rate, the sum of ``parts``, run and verified like a fault."""
 
     damage = ()
     no_path = ()

@@ -13,6 +13,7 @@ from blackstart.errors import PlatformError
 from canaries.config import Endpoint
 from canaries.fleet import CanaryFleet
 from canaries.monitor.canary_run import CanaryRun, MonitorTarget
+from canaries.sources.routers import NO_ROUTERS, RouterMetrics
 from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
 from cluster.gameday.releases.watchers import announce
 from cluster.gameday.watch import Watcher
@@ -25,6 +26,7 @@ from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
 from reports.phrases import distinct
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
+from reports.rundir.layout import replace_file
 
 POLL_S = 1.0
 TABLE_LIMIT_S = 60.0
@@ -146,10 +148,15 @@ def cluster_target(cluster: Cluster) -> MonitorTarget:
     )
 
 
-def _router_metrics(cluster: Cluster, zones: Sequence[str]) -> tuple[str, ...]:
-    """The URLs at which this machine reaches the metrics of the routers in these zones."""
-    if isinstance(cluster, EmbeddedCluster):
-        # One process answers for all nodes, and only with its token.
-        return (f"http://{LOOPBACK}:{cluster.ways.desk}/metrics",) if cluster.ways else ()
-    routers = [node.name for node in cluster.nodes.values() if node.role == "router" and node.az in zones]
-    return tuple("http://{}:{}/metrics".format(*cluster.state.way_to(name, METRICS_PORT)) for name in routers)
+def _router_metrics(cluster: Cluster, zones: Sequence[str]) -> RouterMetrics:
+    """Where this machine reaches the metrics of the routers in these zones."""
+    if not isinstance(cluster, EmbeddedCluster):
+        routers = [node.name for node in cluster.nodes.values() if node.role == "router" and node.az in zones]
+        ways = [cluster.state.way_to(name, METRICS_PORT) for name in routers]
+        return RouterMetrics([f"http://{host}:{port}/metrics" for host, port in ways])
+    if not cluster.ways:
+        return NO_ROUTERS
+    # One process answers for all nodes, and only with its token.
+    header = cluster.state_dir / "metrics-authorization"
+    replace_file(header, f"Bearer {cluster.ways.token}".encode(), mode=0o600)
+    return RouterMetrics([f"http://{LOOPBACK}:{cluster.ways.desk}/metrics"], str(header))

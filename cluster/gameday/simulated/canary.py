@@ -9,7 +9,8 @@ from typing import Any, Final
 
 from blackstart._shared.web.responses import Response
 from canaries.alarms.availability import OVERDUE, RECORD_S, overdue_after
-from canaries.alarms.board import AlarmBoard, alarm_of
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.events import alarm_of
 from canaries.dynamodb.plan import STEPS, Round, Rounds
 from canaries.dynamodb.probing import ProbeRecorder
 from chaos.engine.canary import open_board

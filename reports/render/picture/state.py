@@ -60,6 +60,10 @@ class AlarmState:
     why: str = ""
     since_wall: float = 0.0
     """Unlike ``since_s``, it is also right for an alarm that fired before a reboot."""
+    began_wall: float = 0.0
+    """Its incident's first failure, or else when it fired."""
+    source: str = ""
+    """Whose requests it is about, unless they are the canaries'."""
     topic: str = "availability"
     severity: str = "critical"
     held: bool = False
@@ -73,6 +77,8 @@ class AlarmState:
         self.topic = str(event.get("topic") or self.topic)
         self.severity = str(event.get("severity") or self.severity)
         self.held = bool(event.get("held"))
+        self.began_wall = sane(event.get("began") or self.since_wall)
+        self.source = str(event.get("source") or "")
 
 
 @dataclass(slots=True)
@@ -82,6 +88,17 @@ class Firing:
     name: str
     fired_s: float
     cleared_s: float | None = None
+    early_s: float = 0.0
+    """How long before it fired its incident began."""
+    lasted_s: float | None = None
+    """The length of its incident, where that is known."""
+
+    def time(self, t: float, event: Mapping[str, Any]) -> None:
+        """Take the incident's own times from an event at ``t``, if it has them."""
+        if "began" in event:
+            self.early_s = sane(event["wall"]) - sane(event["began"]) - (t - self.fired_s)
+        if "ended" in event:
+            self.lasted_s = sane(event["ended"]) - sane(event["began"])
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,8 +267,10 @@ class SystemState:
             for firing in self.firings:
                 if firing.name == name and firing.cleared_s is None:
                     firing.cleared_s = t
+                    firing.time(t, event)
         elif not alarm.on:
             self.firings.append(Firing(name, t))
+            self.firings[-1].time(t, event)
         # An alarm that was held back fires again when it pages. The trouble began the first time.
         if state != "fired" or not alarm.on:
             alarm.since_s, alarm.since_wall = t, sane(event.get("wall") or t)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from canaries.alarms.board import AlarmBoard, alarm_of, event_of
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.events import alarm_of, event_of
 from canaries.alarms.watchdog import Watchdog
 from canaries.dynamodb.plan import STEPS, Rounds
 from reports.rundir import Event, Probe
@@ -26,7 +27,7 @@ def canary_evidence(
 
     board = AlarmBoard(
         ZONES, 0.0, window_s=3.0, grace_s=2.0, threshold=0.9,
-        watchdog=Watchdog(ZONES, ZONES, each="zone", interval_s=1.0, window_s=3.0, grace_s=2.0),
+        watchdog=Watchdog(ZONES, dict.fromkeys(ZONES, 15.0), each="zone"),
         judged=lambda window: emit("window", **event_of(window, ZONES)),
     )  # fmt: skip
     emit("canaries", state="begin", **board.described())

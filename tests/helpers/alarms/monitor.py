@@ -3,10 +3,13 @@
 import json
 import time
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from canaries.dashboard import view
+from canaries.dashboard.source import Follower
 from canaries.history.overview import Overview
 from canaries.history.series import Series, select
 from canaries.monitor.canary_run import CanaryRun
@@ -15,16 +18,48 @@ from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader
 from canaries.notify.episodes import Episodes
 from canaries.notify.file import load
+from canaries.notify.outbox import NEVER, Digests
+from canaries.notify.store import Store
+from canaries.sources.counts import Counts, UnreadableSource
 from chaos.commands.watching.canaries import allowed_writers, at_endpoints, fleet_on
 from chaos.commands.watching.edits import Edits, NotifyEdits
 from chaos.commands.watching.notify import tell_receivers
 from chaos.commands.watching.request import wanted_by
 from chaos.commands.watching.rules import rules_of
-from reports.rundir import Probe
+from reports.rundir import Probe, ProbeLog
+from reports.rundir.clock import boot_s
 
 
 def url(name, **fields):
     return {"name": name, "http": f"http://127.0.0.1:9/{name}", **fields}
+
+
+def probe_of(name, sent, good, ms=1.0, op="request", **fields):
+    answer = {"outcome": "ok"} if good else {"outcome": "fail", "error": "HTTP 503"}
+    return Probe(
+        boot=sent, az="here", endpoint=url(name)["http"], endpoint_az=name, op=op, key="", ms=ms, **answer, **fields
+    )
+
+
+class Sources:
+    """Stands for the threads that read sources. ``traffic`` has a function of each span, which may raise."""
+
+    def __init__(self):
+        self.traffic = {}
+        self._read = []
+
+    def ask(self, name, span):
+        try:
+            self._read.append(span.reading(name, self.traffic.get(name, lambda _: Counts())(span)))
+        except UnreadableSource as error:
+            self._read.append(span.reading(name, Counts(), str(error)))
+
+    def readings(self):
+        read, self._read = self._read, []
+        return read
+
+    def close(self, limit_s):
+        pass
 
 
 class Monitor:
@@ -34,9 +69,11 @@ class Monitor:
         """If it exists at the start, its receivers get the pages."""
         self.now = time.time() // 300 * 300 - 86400
         self.faults = []
+        self.sources = Sources()
         self.notices = []
         self._episodes = Episodes("it", 0.0)
         self._open = ExitStack()
+        self._chat, self._messages = None, []
 
     def write(self, *endpoints, **fields):
         entries = [url(entry) if isinstance(entry, str) else entry for entry in endpoints]
@@ -50,6 +87,8 @@ class Monitor:
             "time": SimpleNamespace(time=lambda: self.now, strftime=str),
         }
         self._open.enter_context(patch.multiple("canaries.monitor.loop", **clocks))
+        self._open.enter_context(patch("canaries.history.overview.opened", lambda source, *_: source.name))
+        self._open.enter_context(patch("canaries.sources.feed.Readers", lambda _: self.sources))
         if rules:
             (self.home / "rules.yaml").write_text(json.dumps({"version": 1, **rules}))
         read = partial(wanted_by, str(self.file), (), None, {})
@@ -67,7 +106,7 @@ class Monitor:
         take_over_series(watched, self.run.run)
         self.fleet = fleet_on(self.run, wanted.endpoints, wanted, self.edits.current.writers.orders, self.home)
         series = Series(self.records / "series.sqlite", lambda: self.now)
-        overview = Overview(self.records, wanted.endpoints, "t", write=self.run.backlog.write)
+        overview = Overview(self.records, wanted.endpoints, "t", wanted.sources, self.run.backlog.write)
         self.watch = CanaryWatch(
             self.fleet,
             SimpleNamespace(look=lambda probes: None),
@@ -97,14 +136,37 @@ class Monitor:
         for _ in range(seconds // every_s):
             probes = []
             for endpoint in self.fleet.endpoints:
-                answer = {"outcome": "fail", "error": "HTTP 503"} if endpoint.az in failing else {"outcome": "ok"}
-                place = {"az": "here", "endpoint": endpoint.url, "endpoint_az": endpoint.az}
-                probes.append(Probe(boot=self.now + every_s - 1, op="request", key="", ms=ms, **place, **answer))
-            self.fleet.probes = probes.copy
-            self.now += every_s
-            self.watch.look()
+                probes.append(probe_of(endpoint.az, self.now + every_s - 1, endpoint.az not in failing, ms=ms))
+            self.look(self.now + every_s, probes)
         self.latest, self.notices = self.notices, []
         return sorted(f"{notice.alarm} {notice.state}" for notice in self.latest)
+
+    def look(self, now, probes=()):
+        self.now = now
+        self.fleet.probes = list(probes).copy
+        self.watch.look()
+        if self._chat and (notices := self._chat.take(now)):
+            self._chat.told(notices, now)
+            self._messages.append(sorted(f"{notice.alarm} {notice.state}" for notice in notices))
+
+    def stop(self):
+        self.fleet.probes = list
+        self.watch.finish()
+        self.close()
+
+    def chat(self):
+        """Follows what a chat gets from now on: the list of its messages."""
+        self._chat = Digests(Store(), "chat", gather_s=10, remind_s=NEVER, muted=(), epoch_s=0)
+        return self._messages
+
+    def page(self):
+        """What the dashboard shows just after a good probe of each endpoint."""
+        with closing(ProbeLog(self.records / "services.jsonl")) as log:
+            for endpoint in self.fleet.endpoints:
+                log.append(probe_of(endpoint.az, boot_s(), True))
+        with closing(Follower(self.run.run.path)) as follower:
+            follower.look()
+            return view.page(follower.state, follower.seen())
 
     def stored(self):
         """The probes and the good ones of each endpoint."""
@@ -115,4 +177,7 @@ class Monitor:
         self._open.close()
 
     def _hear(self, event):
-        self.notices += filter(None, [self._episodes.hear(event)])
+        if notice := self._episodes.hear(event):
+            self.notices.append(notice)
+            if self._chat:  # events have the real time
+                self._chat.add(replace(notice, cleared_s=notice.cleared_s and self.now), self.now)

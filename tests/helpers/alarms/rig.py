@@ -91,9 +91,10 @@ def canary_rig(
     probing: Probing = WATCH,
     overview: Overview | None = None,
     warnings: Sequence[str] = (),
+    each: str = "endpoint",
 ) -> Iterator[CanaryRig]:
     """A second one with the same ``out`` is a restart."""
-    watched: Any = SimpleNamespace(id="c1", name="endpoints", each="endpoint", plan=Plan(playbook="canaries"))
+    watched: Any = SimpleNamespace(id="c1", name="endpoints", each=each, plan=Plan(playbook="canaries"))
     companion: Any = SimpleNamespace(look=lambda probes: None)
     rig = CanaryRig(CanaryRun(watched, out), endpoints)
     zero_wall = time.time() - 86400

@@ -19,10 +19,12 @@ from canaries.history.overview import Overview
 from canaries.history.series import Series
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.objective import Objective
+from canaries.sources.access_log.source import AccessLog
 from canaries.sources.counts import Counts, UnreadableSource
 from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
-from canaries.watch.source import SecondSource
+from canaries.sources.routers import Routers
+from canaries.watch.source import KINDS, SecondSource
 from chaos.playbook.model import AlarmPromise, Expect
 from chaos.playbook.probes import AlarmName
 from reports.alerts import expectations as alert_expectations
@@ -39,7 +41,12 @@ RULES: dict[type[Rule], list[Rule]] = {
     RefusalRule: [RefusalRule("refused", "a", 0.9)],
     SlowRule: [LOW, SlowRule("slow", "a", 0.9, limit_ms=100.0)],  # it leaves outages to the alarm beside it
 }
-SOURCES: dict[str, tuple[type, str]] = {"prometheus": (Prometheus, "http://127.0.0.1:1"), "histories": (Histories, ".")}
+SOURCES: dict[str, tuple[type, Any]] = {
+    "prometheus": (Prometheus, "http://127.0.0.1:1"),
+    "histories": (Histories, "."),
+    "access_log": (AccessLog, "access.log"),
+    "routers": (Routers, ["http://127.0.0.1:1"]),
+}
 EXPECTED: dict[str, Callable[[str], dict[str, Any]]] = {
     "within": lambda name: {"alarms": [{"name": name, "within": 30.0}]},
     "clears_within": lambda name: {"alarms": [{"name": name, "clears_within": 30.0}]},
@@ -51,19 +58,11 @@ METHODS = ("RatioTimeslices", "Timeslices", "Occurrences")
 def registered() -> set[str]:
     """Kinds of rules and of sources, budgeting methods, and the fields of a playbook that expect alarms."""
     rules = [kind for kind in (Rule, *Rule.__subclasses__()) if kind.__module__.startswith("canaries.")]
-    sources = SecondSource.model_fields.keys() - {
-        "name",
-        "query",
-        "authorization_file",
-        "tenant",
-        "tls",
-        "use_proxy",
-    }
     expected = AlarmPromise.model_fields.keys() - {"name"}
     expected |= {name for name, field in Expect.model_fields.items() if field.annotation == list[AlarmName]}
     return {
         *(f"alarm rule {kind.__name__}" for kind in rules),
-        *(f"source {name}" for name in sources),
+        *(f"source {name}" for name in KINDS),
         *(f"error budget {name}" for name in get_args(Objective.model_fields["budgeting_method"].annotation)),
         *(f"alarm expectation {name}" for name in expected),
     }
@@ -109,7 +108,7 @@ def _source(name: str, situation: str, directory: Path) -> str:
             over.wait()
         return Counts()
 
-    source = SecondSource.model_validate({"name": "second", name: place if name == "prometheus" else str(directory)})
+    source = SecondSource.model_validate({"name": "second", name.replace("_", "-"): place, "alarms": True})
     with (
         patch.object(kind, "count", count),
         closing(Overview(directory, ONE, "t", [source])) as overview,
@@ -162,7 +161,13 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
         for kind in RULES
     },
     "alarm rule ConditionRule": _cases(_condition, None, "empty truncated unanswered"),
-    **{f"source {name}": _cases(_source, name, "empty truncated unanswered crash") for name in SOURCES},
+    "alarm rule ServiceRule": _cases(_source, "access_log", "truncated unanswered crash"),
+    **{
+        f"source {name}": _cases(_source, name, "empty truncated unanswered crash")
+        for name in ("prometheus", "histories")
+    },
+    # These can tell an idle service from a mistake, and show "no traffic".
+    **{f"source {name}": _cases(_source, name, "truncated unanswered crash") for name in ("access_log", "routers")},
     **{f"error budget {method}": _cases(_budget, method, "empty late truncated") for method in METHODS},
     **{
         f"alarm expectation {field}": _cases(_expectation, field, "empty late truncated unanswered limit crash")

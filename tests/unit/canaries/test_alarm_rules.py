@@ -13,8 +13,9 @@ import yaml
 from benchmarks.alarm_rules import through_the_rules
 from blackstart._shared.documents.problems import DocumentError
 from canaries.alarms.availability import Sample, Window
-from canaries.alarms.board import AlarmBoard, own_alarm_of
+from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import Alarm, AlarmChange, Rule, alarms_for, rules_for
+from canaries.alarms.events import own_alarm_of
 from canaries.alarms.stretch import Stretch
 from canaries.notify import bodies
 from canaries.notify.episodes import Episodes

@@ -119,8 +119,7 @@ def test_a_window_at_endpoints_needs_no_interval_for_each_zone() -> None:
     assert checked(asked, at_endpoints=True).window == 2.0
     with pytest.raises(InputError, match="--window: a window of canaries holds at least three intervals"):
         checked(asked, at_endpoints=False)
-    with pytest.raises(InputError, match="--window: a window holds at least two intervals"):
-        checked(asked | {"window": "1s"}, at_endpoints=True)
+    assert checked({"interval": "1d"}, at_endpoints=True).interval == 86400
 
 
 # Cost.

@@ -13,7 +13,7 @@ from blackstart._shared.documents.problems import DocumentError
 from canaries.alarms.availability import Window
 from canaries.alarms.evaluation import alarms_for
 from canaries.metrics.cases import WHO, promtool_tests, series_of
-from canaries.metrics.export import SILENT, built_in, exported
+from canaries.metrics.export import BUILT_IN, GAME_DAYS, SILENT, built_in, exported
 from canaries.metrics.promql import duration, one_of
 from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, load, parse
@@ -136,7 +136,8 @@ def test_canaries_that_have_gone_are_an_alarm_and_never_a_success(tmp_path: Path
 def test_what_means_something_else_in_prometheus_is_said_by_name() -> None:
     file, document = parse(EVERYTHING.replace("missing: bad, for", "for"), "x", {})
     made = exported(file, 10.0, document)
-    assert [line.partition(":")[0] for line in made.differs] == ["The label 'game_day' is missing", "dark", "any"]
+    assert [line.partition(":")[0] for line in made.differs[2:]] == ["dark", "any"]
+    assert made.differs[:2] == (GAME_DAYS, BUILT_IN)
     alert = made.groups["groups"][0]["rules"][-1]
     assert alert["labels"] == {"alarm": "any", "severity": "page"}
 

@@ -105,3 +105,15 @@ def test_the_page_of_an_endpoint_needs_the_token_and_shows_answers_as_text(run: 
             with pytest.raises(urllib.error.HTTPError, match=status) as refusal:
                 urllib.request.urlopen(f"{url}endpoints/{path}")
             refusal.value.close()
+
+
+def test_the_banner_tells_the_present_state_while_alarms_have_yet_to_clear(run: Monitored) -> None:
+    run.watch([Entry(name="api", latency_ms=100), Entry(name="shop"), Entry(name="mail")])
+    run.fire("slow", "api", topic="latency", severity="warning")
+    run.fire("cfa-endpoint", "shop")
+    for name in ("api", "shop", "mail"):
+        run.probe(name, ms=6)
+    assert page(run)["banner"][:3] == ("warn", "Recovering", "Recovering: api and shop.")
+    run.probe("mail", error="HTTP 503")
+    assert page(run)["banner"][2:] == ("Probes fail at mail.", "Recovering: api and shop.")
+    assert [tile["figure"] for tile in page(run)["endpoints"] if tile["name"] != "mail"] == ["recovering"] * 2

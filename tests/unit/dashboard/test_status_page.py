@@ -9,6 +9,7 @@ from pathlib import Path
 from canaries.alarms.watchdog import SILENT
 from canaries.history.catalog import Entry, QuietPeriod
 from canaries.history.incidents import Incident
+from canaries.history.series import Uptime
 from canaries.history.uptime import DAY_S, DailyUptime
 from canaries.status.page import StatusPage
 from tests.helpers.monitored import Monitored
@@ -55,7 +56,7 @@ def test_an_outage_is_not_listed_again_as_slowness(tmp_path: Path) -> None:
     assert lists_slowness(fired=now - 600)
 
 
-def test_each_probe_counts_once_and_on_its_day(tmp_path: Path) -> None:
+def test_each_period_of_an_earlier_release_counts_once_and_on_its_day(tmp_path: Path) -> None:
     run = Monitored(tmp_path, [])
     uptime, midnight = DailyUptime(run.records / "series.sqlite"), 20_000 * DAY_S
     for now in range(midnight - 1999, midnight + 2000, 200):
@@ -63,5 +64,5 @@ def test_each_probe_counts_once_and_on_its_day(tmp_path: Path) -> None:
         uptime.catch_up({"a"}, now)
     uptime.catch_up({"a"}, midnight - 600)  # a clock that is set back
     uptime.catch_up({"a", "b"}, now)
-    counts = [uptime.count(name, day) for name in "ab" for day in (19_999, 20_000)]
-    assert [(count.sent, count.good) for count in counts] == [(10, 10), (10, 10), (10, 0), (10, 0)]
+    days = [uptime.of(name, day) for name in "ab" for day in (19_999, 20_000)]
+    assert days == [Uptime(2100, 0), Uptime(2100, 0), Uptime(2100, 2100), Uptime(2100, 2100)]

@@ -53,13 +53,12 @@ def test_the_routers_of_an_embedded_cluster_are_counted_across_a_loss_of_power(t
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     puts = Labels(table="orders", az="b", operation="PutItem")
     with serving(tmp_path) as cluster:
-        urls, client = cluster_target(cluster).routers, client_of(cluster, "b")
+        routers, client = cluster_target(cluster).routers, client_of(cluster, "b")
         client.create_table(TableName="orders", **KEYED)
         client.get_waiter("table_exists").wait(TableName="orders", WaiterConfig={"Delay": 1})
         with pytest.raises(UnreadableSource, match="401"):
-            Routers(urls, None, DIRECT).trial()
-        (tmp_path / "token").write_text(f"Bearer {cluster.ways.token}\n")
-        source = Routers(urls, str(tmp_path / "token"), DIRECT)
+            Routers(routers.urls, None, DIRECT).trial()
+        source = Routers(*routers, DIRECT)
         assert count(source) == {}
 
         client.put_item(TableName="orders", Item=ITEM)

@@ -120,7 +120,7 @@ def test_an_exception_refuses_an_edit_of_the_notify_file(monitor, hook):
     assert SECRET not in monitor.run.run.events.read_text()
 
 
-@pytest.mark.parametrize("step", ["AlarmBoard", "never_firing", "planned_periods", "Catalog"])
+@pytest.mark.parametrize("step", ["board_of", "never_firing", "planned_periods", "Catalog"])
 def test_an_exception_refuses_an_edit_of_the_watch_file_and_alarms_go_on(monitor, step):
     monitor.start()
     monitor.play(40, "a")

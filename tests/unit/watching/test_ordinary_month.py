@@ -11,8 +11,6 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from canaries.dashboard import view
-from canaries.dashboard.source import Follower
 from canaries.history.catalog import read_catalog
 from canaries.history.incidents import read_failures, read_incidents
 from canaries.monitor.silences import set_silence
@@ -33,12 +31,6 @@ def monitor(tmp_path):
     with closing(Monitor(tmp_path)) as made:
         made.write("a", "b")
         yield made
-
-
-def banner_of(monitor):
-    with closing(Follower(monitor.run.run.path)) as follower:
-        follower.look()
-        return view.page(follower.state, follower.seen())["banner"]
 
 
 def from_now(monitor, seconds, *endpoints):
@@ -79,19 +71,19 @@ def chat_messages(monitor, failing_by_step):
 def test_a_chat_gets_one_message_for_an_outage_whose_alarms_change_far_apart(monitor):
     monitor.write("a", "b", "c", interval=30, window=120)
     monitor.start()
-    steps = [""] * 12 + ["a"] * 3 + ["ab"] * 45 + ["b"] * 3 + [""] * 60
+    steps = [""] * 12 + ["a"] * 2 + ["ab"] * 45 + ["b"] * 2 + [""] * 60
     assert list(chat_messages(monitor, steps).values()) == [["a fired", "b fired"], ["a cleared", "b cleared"]]
 
 
 def test_a_chat_does_not_wait_if_no_other_endpoint_fails(monitor):
     monitor.write("a", "b", "c", interval=30, window=120)
     monitor.start()
-    assert chat_messages(monitor, ["a"] * 12) == {60: ["a fired"]}
+    assert chat_messages(monitor, ["a"] * 12) == {50: ["a fired"]}
 
 
 def test_an_edit_does_not_delay_a_page(monitor):
     monitor.start()
-    monitor.play(30, "a")
+    monitor.play(20, "a")
     monitor.write("a", "c")
     monitor.reload()
     assert monitor.play(10, "a") == FIRED
@@ -124,7 +116,6 @@ def test_a_removed_endpoint_ends_its_alarms_and_keeps_its_history(monitor, monke
         (["a", url("b", method="POST", body="{}")], {}, "--allow-writes"),
         (["a", {"url": "https://dynamodb.us-east-1.amazonaws.com"}], {}, "DynamoDB endpoints needs a restart"),
         (["a"], {"window": 60}, "'window' needs a restart"),
-        ([url("a", interval=200)], {}, "two of its intervals"),
     ],
 )
 def test_an_edit_that_is_refused_is_reported_and_leaves_the_old_file_in_force(monitor, endpoints, fields, why):
@@ -194,8 +185,8 @@ def test_what_still_fails_at_the_end_pages_then_and_others_page_meanwhile(monito
     monitor.start()
     assert monitor.play(900, "a") == []
     monitor.start()
-    assert monitor.play(40, "a", "b") == ["cfa-endpoint-b fired"]
-    assert monitor.play(260, "a") == []
+    assert monitor.play(30, "a", "b") == ["cfa-endpoint-b fired"]
+    assert monitor.play(270, "a") == ["cfa-endpoint-b cleared"]
     assert FIRED[0] in monitor.play(10, "a")
 
 
@@ -232,7 +223,7 @@ def test_only_what_a_game_day_explains_is_labelled_as_practice(monitor):
     monitor.faults = ["power cut"]
     monitor.play(610, "a")
     assert [notice.game_day for notice in monitor.latest] == ["power cut", "power cut"]
-    monitor.play(40, "b")
+    monitor.play(40, "a", "b")
     assert [notice.game_day for notice in monitor.latest] == [""]
     monitor.faults = []
     monitor.play(1500)
@@ -246,9 +237,9 @@ def test_beside_a_full_disk_it_pages_and_later_records_what_it_has_kept(monitor,
     with patch("reports.rundir.events.os.write", side_effect=OSError(errno.ENOSPC, "full")):
         assert monitor.play(310, "a") == ["blackstart-disk-full fired", *FIRED]
         assert monitor.stored() == {}
-        assert banner_of(monitor).word == "Disk full"
+        assert monitor.page()["banner"].word == "Disk full"
     assert monitor.play(10) == ["blackstart-disk-full cleared"]
-    assert banner_of(monitor).word == "Alarm"
+    assert monitor.page()["banner"].word == "Alarm"
     assert monitor.stored() == {"a": (30, 0), "b": (30, 30)}
     assert sum(event["event"] == "alarm" for event in read_events(monitor.run.run.events)[0]) == 3
 

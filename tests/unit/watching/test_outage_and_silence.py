@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,13 +10,11 @@ import pytest
 
 from canaries.alarms.availability import Window
 from canaries.alarms.evaluation import Rule
-from canaries.alarms.watchdog import CRASHED, SILENT, SOURCE_SILENT, Watchdog
+from canaries.alarms.watchdog import CRASHED, SILENT, Watchdog, silence_limit_s
 from canaries.config import GAME_DAY, Endpoint
 from canaries.fleet import CanaryFailed
-from canaries.history.overview import Overview
-from canaries.sources.counts import Counts, Labels, SourceReading
 from reports.canaries import WATCHDOGS
-from tests.helpers.alarms.rig import ONE, canary_rig
+from tests.helpers.alarms.rig import canary_rig
 
 TWO = (Endpoint("a", "u"), Endpoint("b", "v"))
 FIRED, CLEARED = ("cfa-endpoint-a", "fired"), ("cfa-endpoint-a", "cleared")
@@ -48,8 +45,8 @@ def test_the_only_endpoint_pages_once_without_a_watch_file(tmp_path: Path) -> No
         assert rig.pages() == [FIRED]
 
 
-def test_less_than_a_total_outage_waits_for_its_windows(tmp_path: Path) -> None:
-    with canary_rig(tmp_path, 300.0, endpoints=TWO) as rig:
+def test_in_a_cluster_less_than_a_total_outage_waits_for_its_windows(tmp_path: Path) -> None:
+    with canary_rig(tmp_path, 300.0, endpoints=TWO, each="zone") as rig:
         rig.play(25, 0)
         rig.play(100, {"a": 0, "b": 200}.get)
         assert rig.pages() == []
@@ -87,7 +84,7 @@ def test_failures_and_a_suspended_machine_are_no_silence(tmp_path: Path) -> None
 
 
 def test_a_long_interval_is_no_silence() -> None:
-    watchdog = Watchdog("a", "a", each="zone", interval_s=600.0, window_s=1800.0, grace_s=3.5)
+    watchdog = Watchdog("a", {"a": silence_limit_s(600.0, 3.5)}, each="zone")
     assert [change.at_s for second in range(2000) for change in watchdog.tick(second)] == [1804]
 
 
@@ -120,20 +117,6 @@ def test_a_rule_that_crashes_pages_and_the_others_go_on(tmp_path: Path) -> None:
         assert "broken (ZeroDivisionError" in rig.notices()[0].why
         rig.play(10, 200)
         assert (CRASHED, "cleared") in rig.pages()
-
-
-def test_a_source_without_figures_pages_until_it_has_some(tmp_path: Path) -> None:
-    counts = Counts()
-    with closing(Overview(tmp_path, ONE, "t")) as overview:
-        overview.sources = ("servers",)
-        overview.look = lambda: [SourceReading("servers", 0.0, 5.0, counts)]  # type: ignore[method-assign]
-        with canary_rig(tmp_path, overview=overview) as rig:
-            rig.play(29, 200)
-            assert rig.pages() == []
-            rig.play(3, 200)
-            counts.add(Labels(), "server_error")
-            rig.play(2, 200)
-            assert rig.pages() == [(SOURCE_SILENT + "servers", state) for state in ("fired", "cleared")]
 
 
 def test_reports_know_the_alarms_that_make_quiet_worthless() -> None:

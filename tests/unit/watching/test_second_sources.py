@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from canaries.sources.counts import Counts, Labels, Requests, Span, UnreadableSource
+from canaries.sources.counts import Counts, Labels, Requests, Source, Span, UnreadableSource
 from canaries.sources.histories import Histories
 from canaries.sources.prometheus import Prometheus
 from canaries.sources.readers import BEHIND_MAX, Readers
@@ -84,13 +84,15 @@ def test_a_token_is_sent_and_never_said(tmp_path: Path) -> None:
 def test_a_source_that_hangs_holds_up_no_other_and_piles_up_nothing() -> None:
     free = threading.Event()
     with deaf() as port:
-        away = Prometheus(f"http://127.0.0.1:{port}").count
-        readers = Readers({"hangs": lambda span: free.wait() and Counts(), "away": away})
-        readers.ask(SPAN)
+        hanging = Source()
+        hanging.count = lambda span: free.wait() and Counts()
+        readers = Readers({"hangs": hanging, "away": Prometheus(f"http://127.0.0.1:{port}")})
+        for name in ("hangs", "away"):
+            readers.ask(name, SPAN)
         (reading,) = wait_until(lambda: [*readers.readings()])
         assert (reading.source, reading.problem) == ("away", "cannot be reached: Connection refused")
         for _ in range(20):
-            readers.ask(SPAN)
+            readers.ask("hangs", SPAN)
         free.set()
         readers.close(60)
     assert 0 < sum(not reading.problem for reading in readers.readings()) <= BEHIND_MAX + 1

@@ -9,14 +9,12 @@ import yaml
 
 from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import Deviation, InputError
-from canaries.alarms.board import AlarmBoard
 from canaries.conditions import Conditions
 from canaries.monitor.writers import Writers
 from canaries.sources.counts import result_of
 from canaries.write_log import DIRECTORY
 from canaries.writer import store_of
 from chaos.commands.watching.request import wanted_by
-from reports.rundir import Probe
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.ports import reserved_port
@@ -314,19 +312,6 @@ def test_a_client_reuses_only_keys_that_it_is_done_with_and_shares_no_write_log(
         assert (second.key, store.holds(first), store.holds(second)) == (first.key, True, False)
         with pytest.raises(InputError, match="other canaries are writing"):
             Writers([orders], tmp_path, print).prepare()
-
-
-def test_a_service_that_is_down_pages_without_waiting_for_windows_or_for_the_others(watch):
-    endpoints = watch(*({"name": name, "http": "http://a.example"} for name in "ab")).endpoints
-    board = AlarmBoard(
-        "ab", 0.0, window_s=300, grace_s=3, threshold=0.9, each="endpoint", early=True, services=endpoints
-    )
-    for at_s in (1.0, 31.0):
-        for name, outcome in {"a": "ok", "b": "wrong"}.items():
-            board.take(
-                Probe(boot=at_s, az="here", endpoint="", endpoint_az=name, op="request", key="", outcome=outcome, ms=1)
-            )
-    assert [change.name for change in board.tick(32.0)] == ["cfa-endpoint-b"]
 
 
 def test_an_endpoint_that_hangs_delays_no_other_and_a_plain_url_says_how(serve, watch, tmp_path):

@@ -85,7 +85,7 @@ def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
 
 def silence_after_an_outage(rig: Rig) -> None:
     rig.play(503, 503, None, None, None)
-    assert rig.watch.board.firing() == [*ALARMS, SILENT], "no data ended an alarm"
+    assert rig.watch.board.firing() == [*rig.watch.board.built_in, SILENT], "no data ended an alarm"
     assert read_newest(rig.files / FILE)[0].requests.availability is None, "no data is shown as available"
     assert {budget.availability for budget in rig.watch.budgets} == {0.0}, "no data filled a budget"
 
@@ -103,6 +103,9 @@ def test_a_window_that_counts_no_data_as_success_is_caught(
     rig: Rig, monkeypatch: pytest.MonkeyPatch, owner: type, name: str
 ) -> None:
     sound = getattr(owner, name)
+    rig.close()
+    monkeypatch.setattr(WATCHED, "each", "zone")
+    rig.start()
 
     def planted(*arguments: Any) -> float:
         share = getattr(sound, "fget", sound)(*arguments)
@@ -140,11 +143,11 @@ def test_a_week_of_sleep_is_no_data_and_an_unfinished_window_is_kept(rig: Rig) -
     rig.play(503, 503)
     rig.play(None, each_s=7 * 86400)
     assert rig.watch.board.firing() == ALARMS
-    rig.play(200, 200)
+    rig.play(200, 200, 200)
     assert rig.watch.board.firing() == []
     rig.play(200, each_s=10)
     rig.watch.finish()
-    assert read_breakdown(rig.files / FILE, [], 0)[0].requests == Requests(ok=3, server_error=2)
+    assert read_breakdown(rig.files / FILE, [], 0)[0].requests == Requests(ok=4, server_error=2)
 
 
 @pytest.mark.slow
@@ -157,7 +160,7 @@ def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig, monkeypatch: p
     rig.watch.console = SimpleNamespace(print=lambda *_, **__: None, is_interactive=False)
 
     def used_after(windows: int) -> tuple[int, int]:
-        rig.play(*[503, 503, 200, 200] * (windows // 4))
+        rig.play(*[503, 503, 200, 200, 200] * (windows // 5))
         for db in (rig.series._db, rig.overview._store._db):
             db.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # SQLite does so itself every 4 MB
         size = sum(path.stat().st_size for path in rig.out.rglob("*"))
@@ -203,7 +206,7 @@ def told(rig: Rig) -> list[str]:
 
 
 def test_the_only_endpoint_pages_once(rig: Rig) -> None:
-    rig.play(503, 503, 200, 200)
+    rig.play(503, 503, 200, 200, 200)
     assert [text.partition(" on ")[0] for text in told(rig)] == ["cfa-endpoint-a fired", "cfa-endpoint-a cleared"]
 
 
@@ -236,4 +239,4 @@ def test_a_dead_endpoint_is_named_before_a_window_ends(rig: Rig, capsys: pytest.
         banner = view.page(state, view.FileSigns(t, 0.1, True, 0))["banner"]
         assert (f"a has not answered for {t - 1} s" in banner.sentence) == (not status)
     said = [line.split(maxsplit=1)[1] for line in capsys.readouterr().err.splitlines()]
-    assert said == ["endpoint a has not answered for 23 s", "endpoint a answers again"]
+    assert said[:2] == ["endpoint a has not answered for 23 s", "endpoint a answers again"]

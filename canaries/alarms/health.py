@@ -1,0 +1,251 @@
+"""Decides from one endpoint's own probes when it is down, when it is well again, and when both began. Pure.
+
+There are two kinds of trouble. In a plain outage, probes fail in a row, and a few successes end it. In a partial one,
+as with one dead backend of five, a few successes mean nothing, so it takes many.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import groupby, pairwise
+from typing import Final, NamedTuple
+
+from canaries.alarms.outage import OUTAGE_S
+from canaries.alarms.shares import BadWindows, ShareWindows
+from canaries.config import FAILURES, SUCCESSES
+from reports.rundir.probes import Probe
+
+SCATTERED_MIN: Final = 3
+"""So many lone failures beside an outage make it a partial one."""
+SUCCESSES_AFTER_PARTIAL: Final = 30
+CALM_S: Final = 1800.0
+"""Where probes are rare, so long without a failure ends a partial outage, too."""
+ROUND_MAX_S: Final = 60.0
+
+
+class Policy(NamedTuple):
+    """How one endpoint is probed, and when its alarm fires."""
+
+    interval_s: float
+    window_s: float
+    grace_s: float
+    """How long after it was sent a probe may take to be read."""
+    steps: int = 1
+    """The kinds of probe in a round."""
+    failures: int | None = None
+    """As the user has chosen it."""
+    has_windows: bool = True
+
+    @property
+    def in_a_row(self) -> int:
+        return self.failures or FAILURES
+
+    @property
+    def outage_s(self) -> float:
+        """Failures that last so long are enough, however few they are, unless the user has decided otherwise."""
+        return OUTAGE_S if self.failures is None and self.has_windows else math.inf
+
+    @property
+    def round_s(self) -> float:
+        """Probes that are sent within this time make one round."""
+        return min(self.interval_s / 2, ROUND_MAX_S) if self.steps > 1 else 0.0
+
+    @property
+    def probes_a_window(self) -> int:
+        return math.ceil(round(self.window_s / self.interval_s, 6)) * self.steps
+
+
+class Round(NamedTuple):
+    """The probes that an endpoint got at one time."""
+
+    at_s: float
+    failed: frozenset[str]
+    """The kinds of probe."""
+    has_success: bool
+    counts: bool
+    """False in maintenance."""
+
+    def merged(self, other: Round) -> Round:
+        has_success = self.has_success or other.has_success
+        return Round(min(self.at_s, other.at_s), self.failed | other.failed, has_success, self.counts)
+
+
+Run = Sequence[Round]
+"""Rounds in a row that all have a failure, or all have none."""
+NONE_FAILED: Final = frozenset[str]()
+
+
+class Course(NamedTuple):
+    """The times of an endpoint's incident. ``ended_s`` is that of its latest recovery, which may not last."""
+
+    began_s: float
+    ended_s: float | None = None
+    is_partial: bool = False
+
+
+class Turn(NamedTuple):
+    """An alarm's change. Without ``why``, the ``shares`` of its windows are the reason."""
+
+    is_on: bool
+    course: Course
+    shares: tuple[float, ...]
+    why: str = ""
+
+
+class Health:
+    """The state of one endpoint's alarm. Its windows start at ``begin_s``."""
+
+    def __init__(self, name: str, policy: Policy, begin_s: float, threshold: float) -> None:
+        self.name = name
+        self.policy = policy
+        self.course: Course | None = None
+        """None while the alarm is off."""
+        self.windows = ShareWindows(begin_s, policy.window_s, policy.grace_s, threshold, policy.probes_a_window)
+        self._rounds: list[Round] = []
+        unanswered = math.ceil(policy.grace_s / policy.interval_s)
+        self._rounds_kept = SUCCESSES_AFTER_PARTIAL + policy.in_a_row + SUCCESSES + unanswered
+        self._is_cut = False
+        """Whether the oldest run has lost its beginning."""
+        self._fired_s = self._forgotten_s = -math.inf
+        self._spell_s = (-math.inf, -math.inf)
+        """The first and the last of the newest failures that follow each other closely."""
+        self._has_outage = False
+        """Whether probes have failed in a row during this incident."""
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether its newest round has failed."""
+        return bool(self._rounds and self._rounds[-1].failed)
+
+    @property
+    def is_known(self) -> bool:
+        return bool(self._rounds)
+
+    def resume(self, course: Course) -> None:
+        """Go on with an alarm that fires."""
+        self.course, self._has_outage = course, not course.is_partial
+
+    def take(self, probe: Probe, *, counts: bool) -> bool:
+        """Note a probe; they may come out of order. Returns whether it counts in windows."""
+        if probe.boot < self._forgotten_s:  # its timeout has outlasted the outage
+            return False
+        good = probe.good
+        self._insert(Round(probe.boot, NONE_FAILED if good else frozenset([probe.op]), good, counts))
+        if counts and not good:
+            first_s, last_s = self._spell_s
+            is_close = probe.boot - last_s < SUCCESSES_AFTER_PARTIAL * self.policy.interval_s
+            self._spell_s = (first_s if is_close else probe.boot, max(last_s, probe.boot))
+        # Repeats come only after failures, so they would distort a share.
+        is_sample = counts and self.policy.has_windows and probe.repeat is not True
+        if is_sample:
+            self.windows.add(self.name, probe.boot, good=good)
+        return is_sample
+
+    def _insert(self, new: Round) -> None:
+        rounds, round_s = self._rounds, self.policy.round_s
+        index = len(rounds)
+        while index and rounds[index - 1].at_s > new.at_s:
+            index -= 1
+        if index and new.at_s - rounds[index - 1].at_s < round_s:
+            rounds[index - 1] = rounds[index - 1].merged(new)
+        elif index < len(rounds) and rounds[index].at_s - new.at_s < round_s:
+            rounds[index] = rounds[index].merged(new)
+        else:
+            rounds.insert(index, new)
+        if len(rounds) > self._rounds_kept:
+            self._is_cut = bool(rounds.pop(0).failed)
+        # A healthy endpoint keeps only the successes before which a failure may still arrive.
+        while self.course is None and not rounds[0].failed and rounds[0].at_s < new.at_s - self.policy.grace_s:
+            if len(rounds) == 1:
+                break
+            del rounds[0]
+            self._is_cut = False
+
+    def look(self, now_s: float) -> Turn | None:
+        """Fire or clear the alarm, if it is time to."""
+        rounds = self._rounds
+        if rounds and not rounds[-1].failed and now_s < self._newest_round_ends_s():
+            rounds = rounds[:-1]
+        runs = [list(run) for _, run in groupby(rounds, lambda one: bool(one.failed))]
+        if not runs:
+            return None
+        bad = self.windows.bad_windows(now_s)
+        if self.course is None:
+            return self._fire(runs[-1], bad, now_s)
+        self.course = self._followed(self.course, runs, bad)
+        return self._clear(self.course, runs[-1], bad)
+
+    def next_look_s(self, now_s: float) -> float:
+        """When :meth:`look` may find something without a further probe."""
+        look_s = self.windows.next_change_s(now_s)
+        if self.course is not None and self._rounds and now_s < self._newest_round_ends_s():
+            return min(look_s, self._newest_round_ends_s())
+        return look_s
+
+    def _newest_round_ends_s(self) -> float:
+        return self._rounds[-1].at_s + self.policy.round_s
+
+    def _is_outage(self, run: Run) -> bool:
+        """Whether a run ends with enough failures in a row. Stray errors of different steps do not add up."""
+        policy = self.policy
+        is_long = run[-1].at_s - run[0].at_s >= policy.outage_s
+        if not run[-1].failed or (len(run) < policy.in_a_row and not is_long):
+            return False
+        last = run[-policy.in_a_row :]
+        is_total = not any(one.has_success for one in last)
+        return is_total or bool(frozenset.intersection(*(one.failed for one in last)))
+
+    def _fire(self, last: Run, bad: BadWindows | None, now_s: float) -> Turn | None:
+        self._has_outage = self._is_outage(last) and last[-1].counts
+        if self._has_outage:
+            why = "a probe has failed" if len(last) == 1 else f"{len(last)} probes in a row have failed"
+            turn = Turn(True, Course(_first_counted_s(last)), (0.0,), why)
+        elif bad is not None:
+            turn = Turn(True, Course(self._first_failure_s(bad.began_s)), bad.shares)
+        else:
+            return None
+        self.course, self._fired_s = turn.course, now_s
+        return turn
+
+    def _first_failure_s(self, certain_s: float) -> float:
+        """When a partial outage began: perhaps in the window before one of its failures, which was not bad yet."""
+        first_s, _ = self._spell_s
+        return first_s if certain_s - self.policy.window_s <= first_s < certain_s else certain_s
+
+    def _followed(self, course: Course, runs: Sequence[Run], bad: BadWindows | None) -> Course:
+        """The incident's course, with what the newest rounds tell of its kind and its times."""
+        if not self._has_outage and self._is_outage(runs[-1]) and runs[-1][-1].counts:
+            self._has_outage = True
+            if not course.is_partial:  # stray errors have fired the alarm a little early
+                course = course._replace(began_s=_first_counted_s(runs[-1]))
+        whole_runs = runs[self._is_cut : -1]
+        lone = [one for run in whole_runs if not self._is_outage(run) for one in run if one.failed and one.counts]
+        if len(lone) >= SCATTERED_MIN and self.policy.has_windows and not course.is_partial:
+            began_s = min(course.began_s, self._first_failure_s(min(lone[0].at_s, bad.began_s if bad else math.inf)))
+            course = course._replace(began_s=began_s, is_partial=True)
+
+        is_dense = course.is_partial and len(lone) >= SCATTERED_MIN
+        for before, run in pairwise(runs):
+            is_stray = len(before) == 1 and before[0].at_s > self._fired_s and not is_dense
+            is_recovery = not run[0].failed and (course.ended_s is None or not is_stray)
+            if is_recovery and run[0].at_s > (course.ended_s or course.began_s):
+                course = course._replace(ended_s=run[0].at_s)
+        return course
+
+    def _clear(self, course: Course, last: Run, bad: BadWindows | None) -> Turn | None:
+        if last[0].failed or len(last) < SUCCESSES:
+            return None
+        is_plain = self._has_outage and not course.is_partial
+        is_calm = len(last) >= SUCCESSES_AFTER_PARTIAL or last[-1].at_s - last[0].at_s >= CALM_S
+        if not is_plain and (bad is not None or not is_calm):
+            return None
+        self.course, self._is_cut, self._forgotten_s = None, False, last[0].at_s
+        self._rounds = [one for one in self._rounds if one.at_s >= self._forgotten_s]
+        self._spell_s = (-math.inf, -math.inf)
+        self.windows.forget(self.name)
+        return Turn(False, course._replace(ended_s=course.ended_s or last[0].at_s), (1.0,))
+
+
+def _first_counted_s(run: Run) -> float:
+    return next(one.at_s for one in run if one.counts)

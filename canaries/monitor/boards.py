@@ -1,0 +1,99 @@
+"""Puts together the alarms of standalone canaries, for the monitor and for ``--test``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from canaries.alarms.availability import RECORD_S, Window, window_for
+from canaries.alarms.board import AlarmBoard
+from canaries.alarms.evaluation import ZONE
+from canaries.alarms.health import Policy
+from canaries.alarms.sources import WatchedSource
+from canaries.alarms.watchdog import MISSED, Watchdog, silence_limit_s
+from canaries.config import Endpoint, Probing
+from canaries.history.catalog import Entry
+from canaries.monitor.watchlist import Watchlist
+from canaries.watch.source import SecondSource
+
+UNREADABLE_MAX_S: Final = 120.0
+"""Time for a Prometheus to restart."""
+
+
+class BoardSettings(NamedTuple):
+    """What stays the same while the monitor runs. ``reported`` are the alarms on its own trouble."""
+
+    canaries: Sequence[str]
+    each: str
+    window_s: float
+    threshold: float
+    probing: Probing
+    sources: Sequence[SecondSource] = ()
+    reported: Sequence[str] = ()
+
+
+def entries_of(endpoints: Sequence[Endpoint], watchlist: Watchlist, interval_s: float) -> dict[str, Entry]:
+    """The description of each endpoint, also of those that no watch file describes."""
+    entries = {one.az: Entry(name=one.az, url=one.url, interval_s=interval_s) for one in endpoints}
+    return entries | {entry.name: entry for entry in watchlist.entries}
+
+
+def board_of(
+    settings: BoardSettings,
+    endpoints: Sequence[Endpoint],
+    entries: Mapping[str, Entry],
+    watchlist: Watchlist,
+    *,
+    begin_s: float = 0.0,
+    grace_s: float = 0.0,
+    judged: Callable[[Window], object] = lambda window: None,
+    earlier: AlarmBoard | None = None,
+) -> AlarmBoard:
+    """``grace_s`` is how long a probe may take to be read, unless its endpoint has a limit of its own."""
+    policies = {one.az: _policy_of(one, entries[one.az], settings, grace_s) for one in endpoints}
+    limits_s = {name: silence_limit_s(policy.interval_s, policy.grace_s) for name, policy in policies.items()}
+    source_limit_s = MISSED * settings.window_s + min(limits_s.values(), default=0.0)
+    watchdog = Watchdog(
+        settings.canaries,
+        limits_s,
+        each=settings.each,
+        sources={
+            source.name: source_limit_s if source.needs_requests else min(source_limit_s, UNREADABLE_MAX_S)
+            for source in settings.sources
+        },
+        reported=settings.reported,
+    )
+    return AlarmBoard(
+        entries,
+        begin_s,
+        window_s=settings.window_s,
+        grace_s=grace_s,
+        threshold=settings.threshold,
+        each=settings.each,
+        rules=[*watchlist.latency_rules, *watchlist.rules],
+        excusing=settings.probing.excusing,
+        early=True,
+        watchdog=watchdog,
+        judged=judged,
+        endpoints=endpoints,
+        policies={} if settings.each == ZONE else policies,
+        sources=[_watched(source) for source in settings.sources],
+        limits_ms=watchlist.limits_ms,
+        disabled=watchlist.disabled,
+        earlier=earlier,
+    )
+
+
+def _policy_of(endpoint: Endpoint, entry: Entry, settings: BoardSettings, grace_s: float) -> Policy:
+    return Policy(
+        interval_s=entry.interval_s,
+        window_s=window_for(entry.interval_s, settings.window_s),
+        grace_s=endpoint.limit_s + RECORD_S if endpoint.limit_s else grace_s,
+        steps=len(endpoint.probed_with(settings.probing.operations)) or 1,
+        failures=entry.failures,
+        has_windows=entry.has_windows,
+    )
+
+
+def _watched(source: SecondSource) -> WatchedSource:
+    return WatchedSource(source.name, source.service or "", source.alarms, source.no_traffic, source.needs_requests)

@@ -208,6 +208,12 @@ STEPS = {
             slow("-n 3 tests/e2e/kinds"),
             "blackstart/prober.py canaries/{certificates.py,jobs,kinds,masking.py,memory.py}",
         ),
+        Step(
+            "customers",
+            2,
+            slow("-n 2 tests/e2e/customers"),
+            "canaries/{repeats.py,sources,stalls.py}",
+        ),
         Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
         Step(
             "slow-units",
@@ -215,7 +221,7 @@ STEPS = {
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
             "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,seed_files.py} "
             "cluster/{gameday/serve,serving.py} "
-            "canaries/{admission.py,dashboard,metrics,owner.py,promtool,rules,sources,status} "
+            "canaries/{admission.py,dashboard,metrics,owner.py,promtool,rules,status} "
             "reports/{histories,render}",
         ),
         Step("guides", 3, slow(f"-n 2 {GUIDES}", "slow and not docker"), "docs/{database,monitoring}"),

@@ -1,81 +1,22 @@
 """Each kind of check pages and clears against a server from Debian."""
 
-import json
 import shlex
-import shutil
-import subprocess
-from contextlib import contextmanager
 
 import pytest
 
-from reports.rundir import read_probes
-from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.certificates import chain
+from tests.helpers.servers.debian import paged, program, running
 from tests.helpers.servers.ports import reserved_port
-from tests.helpers.servers.receiver import receiving
-from tests.helpers.watching import alarms_below, watching
+from tests.helpers.watching import alarms_below
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 SECRET = "0123456789abcdef"
-CALM_PROBES = 30
-
-
-def program(name):
-    return shutil.which(name, path="/usr/sbin:/usr/bin") or pytest.skip(f"{name} is not installed")
-
-
-@contextmanager
-def running(*command):
-    with subprocess.Popen(list(map(str, command))) as process:
-        try:
-            yield
-        finally:
-            process.terminate()
 
 
 def in_private(directories, script):
     """A command that sees empty directories in place of the machine's."""
     mounts = [f"mount -t tmpfs -o mode=755 none {directory}" for directory in directories]
     return ["unshare", "--mount", "sh", "-ec", "; ".join([*mounts, script])]
-
-
-class Pager:
-    def __init__(self, receiver, home):
-        self._receiver, self._home, self._taken = receiver, home, 0
-
-    def awaits(self, alarm, state):
-        """The message, which must be newer than the last one that was awaited."""
-
-        def found():
-            for number, heard in enumerate(self._receiver.heard[self._taken :], self._taken + 1):
-                if (heard.body["alarm"], heard.body["state"]) == (alarm, state):
-                    self._taken = number
-                    return json.dumps(heard.body)
-            return None
-
-        return wait_until(found, 150, lambda: str(self._receiver.taken()))
-
-    def awaits_calm(self, *names):
-        """Until these endpoints have been well for some windows, and any alarm of a server's start has cleared."""
-
-        def is_calm(name):
-            probes = [it for path in self._home.glob("runs/*/canaries") for it in read_probes(path)[0]]
-            recent = [probe.good for probe in probes if probe.endpoint_az == name][-CALM_PROBES:]
-            is_firing = dict(self._receiver.taken()).get(f"cfa-endpoint-{name}") == "fired"
-            return recent == [True] * CALM_PROBES and not is_firing
-
-        wait_until(lambda: all(map(is_calm, names)), 150, every_s=0.5)
-        self._taken = len(self._receiver.heard)
-
-
-@contextmanager
-def paged(home, *endpoints):
-    with receiving() as receiver:
-        (home / "notify.json").write_text(
-            json.dumps({"version": 1, "receivers": [{"name": "p", "webhook": receiver.url}]})
-        )
-        with watching(home, {"endpoints": endpoints}, "--notify=notify.json"):
-            yield Pager(receiver, home)
 
 
 def test_dns_with_dnsmasq(tmp_path):

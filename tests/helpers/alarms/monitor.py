@@ -8,6 +8,8 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
+import msgspec
+
 from canaries.dashboard import view
 from canaries.dashboard.source import Follower
 from canaries.history.overview import Overview
@@ -26,7 +28,7 @@ from chaos.commands.watching.edits import Edits, NotifyEdits
 from chaos.commands.watching.notify import tell_receivers
 from chaos.commands.watching.request import wanted_by
 from chaos.commands.watching.rules import rules_of
-from reports.rundir import Probe, ProbeLog
+from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 
 
@@ -161,9 +163,8 @@ class Monitor:
 
     def page(self):
         """What the dashboard shows just after a good probe of each endpoint."""
-        with closing(ProbeLog(self.records / "services.jsonl")) as log:
-            for endpoint in self.fleet.endpoints:
-                log.append(probe_of(endpoint.az, boot_s(), True))
+        probes = [probe_of(endpoint.az, boot_s(), True) for endpoint in self.fleet.endpoints]
+        (self.records / "services.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(probes))
         with closing(Follower(self.run.run.path)) as follower:
             follower.look()
             return view.page(follower.state, follower.seen())

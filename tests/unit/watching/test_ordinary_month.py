@@ -239,7 +239,7 @@ def test_beside_a_full_disk_it_pages_and_later_records_what_it_has_kept(monitor,
         assert monitor.stored() == {}
         assert monitor.page()["banner"].word == "Disk full"
     assert monitor.play(10) == ["blackstart-disk-full cleared"]
-    assert monitor.page()["banner"].word == "Alarm"
+    assert monitor.page()["banner"].word == "Recovering"
     assert monitor.stored() == {"a": (30, 0), "b": (30, 30)}
     assert sum(event["event"] == "alarm" for event in read_events(monitor.run.run.events)[0]) == 3
 

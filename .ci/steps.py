@@ -212,7 +212,7 @@ STEPS = {
             "customers",
             2,
             slow("-n 2 tests/e2e/customers"),
-            "canaries/{repeats.py,sources,stalls.py}",
+            "canaries/{places,repeats.py,sources,stalls.py} reports/customers.py",
         ),
         Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
         Step(

@@ -49,6 +49,10 @@ class Conditions:
     def alarms(self) -> tuple[SwitchedAlarm, ...]:
         return tuple(self._alarms.values())
 
+    def keys_by_name(self) -> dict[str, tuple[str, ConditionKind]]:
+        """The endpoint and the kind of each alarm."""
+        return {alarm.rule.name: key for key, alarm in self._alarms.items()}
+
     def take_over(self, earlier: Conditions) -> None:
         self._whys = {key: why for key, why in earlier._whys.items() if key in self._alarms}
 

@@ -76,7 +76,7 @@ class CanaryFleet:
         program: str = "canaries.dynamodb.driver",
         services: ServiceOrders | None = None,
     ) -> None:
-        if not zones or not endpoints:
+        if not zones or not (endpoints or apart):
             raise CanaryFailed("canaries need at least one zone and one endpoint")
         self.directory = directory
         self._logs = directory
@@ -117,7 +117,12 @@ class CanaryFleet:
     @property
     def grace_s(self) -> float:
         """How long after it was sent a probe may take to be recorded and read."""
-        return max(self.overdue_s, *(endpoint.limit_s for endpoint in self.endpoints)) + RECORD_S
+        return max([self.overdue_s, *(endpoint.limit_s for endpoint in self.endpoints)]) + RECORD_S
+
+    @property
+    def only_reading(self) -> Collection[str]:
+        """The services whose checks write nothing."""
+        return () if self._services is None else {one.name for one in self._services.services if not one.what}
 
     def launch(self, launcher: Launcher) -> None:
         """Start every canary; returns at once."""

@@ -41,7 +41,8 @@ class AlarmBoard:
     The built-in alarms fire under ``threshold``, but for those whose names match ``disabled``. Those of endpoints go by
     their ``policies`` instead. With ``early``, a total outage fires those of zones before their windows end.
     ``rules`` add alarms, and so do ``sources``, a ``watchdog``, ``excusing`` (for client errors and throttles), and the
-    conditions of ``endpoints``. The windows and alarms of an ``earlier`` board go on.
+    conditions of ``endpoints``. ``others`` are about the monitor, and are switched by their owner, who may add more.
+    The windows and alarms of an ``earlier`` board go on.
     """
 
     def __init__(
@@ -63,6 +64,7 @@ class AlarmBoard:
         sources: Sequence[WatchedSource] = (),
         limits_ms: Collection[float] = (),
         disabled: Collection[str] = (),
+        others: Mapping[str, Alarm] | None = None,
         earlier: AlarmBoard | None = None,
     ) -> None:
         self.zones = tuple(sorted(zones))
@@ -71,6 +73,7 @@ class AlarmBoard:
         self.threshold = threshold
         self.watchdog = watchdog
         self._judged = judged
+        self.others: Mapping[str, Alarm] = {} if others is None else others
         self.windows: Windows = earlier.windows if earlier else Windows(begin_s, window_s, limits_ms)
         self.last: Window | None = earlier.last if earlier else None
         """The newest window that was judged."""
@@ -268,7 +271,7 @@ class AlarmBoard:
         of open incidents, by alarm; ``cleared_s`` is when the alarm of each endpoint has last cleared.
         """
         on, begin_s = set(firing).difference(dead), self.windows.begin_s
-        self.sources.resume(on - self._by_name.keys(), begin_s)
+        self.sources.resume(on - self._by_name.keys() - self.others.keys(), begin_s)
         for alarm in self.alarms:
             oldest_s = math.inf if alarm.rule.name in dead else begin_s - alarm.rule.look_back_s(self.windows.length_s)
             for window in windows:
@@ -317,13 +320,13 @@ class AlarmBoard:
         return [{**policy._asdict(), "endpoints": names} for policy, names in endpoints.items()]
 
     def all_alarms(self) -> list[Alarm]:
-        """With the present ones of sources."""
-        return [*self.alarms, *self.sources]
+        """With those that come and go."""
+        return [*self.alarms, *self.sources, *self.others.values()]
 
     def rules(self) -> list[Rule]:
         """Those of all alarms that can fire. One that makes an alarm for each table or route stands for these."""
         of_sources = [alarms.rule for alarms in self.sources.rules if alarms.selection.by]
-        return [*of_sources, *(alarm.rule for alarm in (*self.sources, *self.alarms))]
+        return [*of_sources, *(alarm.rule for alarm in (*self.sources, *self.alarms, *self.others.values()))]
 
     def firing(self) -> list[str]:
         """Names of the alarms that are on."""

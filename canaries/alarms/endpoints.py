@@ -127,8 +127,10 @@ class EndpointAlarms:
             return Turn(True, self._together, (0.0,), f"every probe has failed for {OUTAGE_S:g} s")
         if bad is not None or self._is_out:
             return None
+        if not any(health.is_known for health in self.health.values()):
+            return None
         share = 1 - sum(self._rates[name] for name in self._ailing) / self._rate
-        if share < self._threshold or not any(health.is_known for health in self.health.values()):
+        if share < self._threshold:
             return None
         course, self._together = self._together, None
         return Turn(False, course._replace(ended_s=self._recovered_s), (share,))

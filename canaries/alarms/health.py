@@ -126,6 +126,11 @@ class Health:
         """Go on with an alarm that fires."""
         self.course, self._has_outage = course, not course.is_partial
 
+    def begin_earlier(self, began_s: float) -> None:
+        """Note that the incident whose alarm fires has begun before the first failure that was seen."""
+        if self.course is not None and began_s < self.course.began_s:
+            self.course = self.course._replace(began_s=began_s)
+
     def take(self, probe: Probe, *, counts: bool) -> bool:
         """Note a probe; they may come out of order. Returns whether it counts in windows."""
         if probe.boot < self._forgotten_s:  # its timeout has outlasted the outage

@@ -5,6 +5,7 @@ They exist beside any rules, and do not depend on windows or on a rule's ``missi
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
@@ -48,13 +49,19 @@ class Silence:
             self._silent_s[reporter] = 0.0
             self._never_heard.discard(reporter)
 
+    def give_up(self, reporter: str) -> None:
+        """Wait no longer for a reporter."""
+        if reporter in self._silent_s:
+            self._silent_s[reporter] = math.inf
+
     def tick(self, now_s: float, passed_s: float) -> Iterator[AlarmChange]:
         """Advance the silence timers and fire or clear the alarm. After a restart, all must report before it clears."""
         for reporter in self._silent_s:
             self._silent_s[reporter] += passed_s
         silent = [reporter for reporter, silent_s in self._silent_s.items() if silent_s >= self._limits_s[reporter]]
         if silent:
-            why = f"no data from {shortened(silent)} for {span(min(self._limits_s[reporter] for reporter in silent))}"
+            limits_s = [self._limits_s[reporter] for reporter in silent if self._silent_s[reporter] < math.inf]
+            why = f"no data from {shortened(silent)}" + (f" for {span(min(limits_s))}" if limits_s else "")
             yield from self.alarm.switch(True, now_s, f"{why}: it {self.reason}" if self.reason else why)
         elif not self._never_heard:
             yield from self.alarm.switch(False, now_s, "data arrive again")
@@ -102,6 +109,11 @@ class Watchdog:
         """Reset the silence timers of a canary and a zone after a probe, good or bad, arrived in time to be counted."""
         self._canaries.heard(f"canary {canary}")
         self._canaries.heard(f"{self._each} {zone}")
+
+    def abandon(self, zones: Iterable[str]) -> None:
+        """Note that nobody probes these, so that their next probes need not be awaited."""
+        for zone in zones:
+            self._canaries.give_up(f"{self._each} {zone}")
 
     def read(self, source: str, fault: str = "") -> None:
         """Reset a data source's silence timer after a reading, unless that has a ``fault``."""

@@ -107,6 +107,15 @@ class Incidents(Database):
         """Record the times of an alarm that fires, or has just cleared."""
         self._db.execute(_REVISE, incident._asdict())
 
+    def correct(self, stored: Sequence[Incident], deleted: Sequence[Incident]) -> None:
+        """Add or replace incidents that have ended, and delete those that were none."""
+        if stored or deleted:
+            with self._transaction() as db:
+                db.executemany("REPLACE INTO alarms VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", stored)
+                db.executemany(
+                    "DELETE FROM alarms WHERE (endpoint, fired, name) = (?, ?, ?)", [one[:3] for one in deleted]
+                )
+
     def add_failures(self, failures: Sequence[FailedProbe]) -> None:
         with self._transaction() as db:
             db.executemany("REPLACE INTO failures VALUES (?, ?, ?, ?, ?, ?)", failures)

@@ -11,10 +11,9 @@ from typing import Final
 from canaries.alarms.availability import Window
 from canaries.config import Endpoint
 from canaries.history.phases import RecentPhases
-from canaries.sources.counts import CANARIES, Counts, Labels, SourceReading, Span
+from canaries.sources.counts import CANARIES, Counts, Labels, Source, SourceReading, Span
 from canaries.sources.feed import Fed, Feed
 from canaries.sources.opening import opened
-from canaries.sources.routers import NO_ROUTERS, RouterMetrics
 from canaries.sources.store import FILE, Store, read_position
 from canaries.watch.source import SecondSource
 
@@ -25,7 +24,7 @@ class Overview:
     """Stores the request counts of canaries and other sources in ``directory``. ``table`` is the endpoints' default.
 
     ``write`` performs each write, or puts it off; it is also given the bytes of memory that the write holds.
-    ``routers`` are those of the watched cluster.
+    ``open_source`` makes a source's reader, which goes on from a position.
     """
 
     def __init__(
@@ -35,7 +34,7 @@ class Overview:
         table: str,
         sources: Iterable[SecondSource] = (),
         write: Callable[[Callable[[], object], int], object] = lambda write, size: write(),
-        routers: RouterMetrics = NO_ROUTERS,
+        open_source: Callable[[SecondSource, str], Source] = opened,
     ) -> None:
         self.phases = RecentPhases()
         self.newest: dict[str, SourceReading] = {}
@@ -46,8 +45,7 @@ class Overview:
         self.watch(endpoints)
         self._store = Store(directory / FILE)
         self._opened = {
-            name: opened(source, routers, read_position(self._store.path, name))
-            for name, source in self.sources.items()
+            name: open_source(source, read_position(self._store.path, name)) for name, source in self.sources.items()
         }
         self._feed: Feed | None = None
         self._whole: set[str] = set()
@@ -82,12 +80,13 @@ class Overview:
         self._feed.ask(now_s, booted)
         return self._collect(self._feed, in_maintenance)
 
-    def finish(self, now_s: float, booted: float, in_maintenance: Collection[str] = ()) -> None:
-        """Store what the sources have counted up to now, if they answer soon, and stop reading them."""
+    def finish(self, now_s: float, booted: float, in_maintenance: Collection[str] = ()) -> list[Fed]:
+        """Store and return what the sources have counted up to now, if they answer soon, and stop reading them."""
         feed, self._feed = self._feed, None
-        if feed is not None:
-            feed.close(now_s, booted)
-            self._collect(feed, in_maintenance)
+        if feed is None:
+            return []
+        feed.close(now_s, booted)
+        return self._collect(feed, in_maintenance)
 
     def close(self) -> None:
         self.finish(-math.inf, 0.0)

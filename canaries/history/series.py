@@ -160,6 +160,18 @@ class Series(Database):
         with self._transaction() as db:
             db.executemany(ADD_UPTIME, rows)
 
+    def replace_uptime(self, block: float, uptimes: Mapping[str, Uptime]) -> None:
+        """Set the uptime of five minutes. If they are not recent, that makes a new :func:`revision_of` the series."""
+        rows = {(block, name, one.watched_s, one.lost_s) for name, one in uptimes.items()}
+        with self._transaction() as db:
+            if rows == set(db.execute("SELECT * FROM uptime WHERE end = ?", [block])) or block <= self._counted_until:
+                return
+            db.execute("DELETE FROM uptime WHERE end = ?", [block])
+            db.executemany(ADD_UPTIME, rows)
+            if block < self._wall() - COARSE_S:
+                ((revision,),) = db.execute("PRAGMA user_version")
+                db.execute(f"PRAGMA user_version = {revision + 1}")
+
     def add(self, window: Window, end_wall: float) -> None:
         """Store an evaluated window's probe counts and latencies. ``end_wall`` is its end, in Unix seconds."""
         block = block_of(end_wall)
@@ -276,6 +288,11 @@ def keep_newest(db: sqlite3.Connection, table: str, windows: int) -> None:
     # Not as a subquery: there, some versions of SQLite answer with the last row that OFFSET skipped.
     newest_to_go = db.execute(f"SELECT DISTINCT end FROM {table} ORDER BY end DESC LIMIT 1 OFFSET ?", (windows,))
     db.executemany(f"DELETE FROM {table} WHERE end <= ?", newest_to_go.fetchall())
+
+
+def revision_of(path: Path) -> int:
+    """A number that changes when a series' past is corrected, so that readers know to read it again."""
+    return max((int(revision) for (revision,) in select(path, "PRAGMA user_version")), default=0)
 
 
 def timed_from(db: sqlite3.Connection) -> float:

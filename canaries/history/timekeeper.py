@@ -80,18 +80,25 @@ class Timekeeper:
         if clock := self._clocks.get(probe.endpoint_az):
             clock.samples.append(_Sample(probe.boot, probe.good, counts))
 
-    def until(self, end_s: float, booted: float) -> dict[tuple[float, str], Uptime]:
-        """The uptime since the last call, by the end of its five minutes and by endpoint.
+    def periods(self, end_s: float) -> Iterator[tuple[str, float, float, float]]:
+        """Yield each endpoint's watched periods since the last call: name, begin, end, and the share of failures.
 
-        All probes from before ``end_s`` must have been taken. ``booted`` is the Unix time of 0 on their clock.
+        All probes from before ``end_s`` must have been taken.
+        """
+        for name, clock in self._clocks.items():
+            yield from ((name, *period) for period in clock.periods(end_s))
+
+    def until(self, end_s: float, booted: float) -> dict[tuple[float, str], Uptime]:
+        """The same as uptime, by the end of its five minutes and by endpoint.
+
+        ``booted`` is the Unix time of 0 on the probes' clock.
         """
         uptimes: dict[tuple[float, str], Uptime] = defaultdict(Uptime)
-        for name, clock in self._clocks.items():
-            for begin_s, until_s, failing in clock.periods(end_s):
-                begin, until = booted + begin_s, booted + until_s
-                while begin < until:
-                    block = block_of(begin)
-                    seconds = min(block, until) - begin
-                    uptimes[block, name].add(seconds, failing * seconds)
-                    begin = block
+        for name, begin_s, until_s, failing in self.periods(end_s):
+            begin, until = booted + begin_s, booted + until_s
+            while begin < until:
+                block = block_of(begin)
+                seconds = min(block, until) - begin
+                uptimes[block, name].add(seconds, failing * seconds)
+                begin = block
         return uptimes

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import socket
 import threading
+from collections.abc import Sequence
 from ipaddress import ip_address
-from typing import Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import uvicorn
@@ -35,34 +36,36 @@ def names_loopback(host: str) -> bool:
         return False
 
 
-class MetricsServer:
-    """An HTTP server thread that serves ``/metrics`` on a listening socket, from :meth:`start` until :meth:`close`."""
+def metrics_route(meter: Meter, listener: socket.socket) -> Route:
+    only_here = ip_address(listener.getsockname()[0]).is_loopback
 
-    def __init__(self, meter: Meter, listener: socket.socket) -> None:
-        only_here = ip_address(listener.getsockname()[0]).is_loopback
+    async def metrics(request: Request) -> Response:
+        if only_here and not names_loopback(request.headers.get("host", "")):
+            return PlainTextResponse("Use 127.0.0.1 or localhost; --listen allows other hosts.\n", status_code=403)
+        return answer(meter)
 
-        async def metrics(request: Request) -> Response:
-            if only_here and not names_loopback(request.headers.get("host", "")):
-                return PlainTextResponse("Use 127.0.0.1 or localhost; --listen allows other hosts.\n", status_code=403)
-            return answer(meter)
+    return Route(PATH, metrics, methods=["GET"])
 
+
+class BackgroundServer:
+    """An HTTP server thread on a listening socket, until :meth:`close`. ``settings`` are uvicorn's."""
+
+    def __init__(self, name: str, routes: Sequence[Route], listener: socket.socket, **settings: Any) -> None:
         config = uvicorn.Config(
-            Starlette(routes=[Route(PATH, metrics, methods=["GET"])]),
-            log_level="warning",
+            Starlette(routes=routes),
+            log_level="error",
             access_log=False,
             lifespan="off",
-            limit_concurrency=50,
             timeout_graceful_shutdown=1,
             server_header=False,
+            **settings,
         )
         self._listener = listener
         self._server = uvicorn.Server(config)
-        self._thread = threading.Thread(
-            target=self._server.run, kwargs={"sockets": [listener]}, name="metrics", daemon=True
-        )
+        self._thread = threading.Thread(target=self._server.run, kwargs={"sockets": [listener]}, name=name, daemon=True)
 
     def start(self) -> None:
-        """Start serving metrics in a background thread."""
+        """Start serving in a background thread."""
         self._thread.start()
 
     def close(self) -> None:

@@ -12,12 +12,14 @@ from canaries.alarms.events import alarm_of, own_alarm_of
 from canaries.alarms.traffic import ServiceRule
 from canaries.conditions import ConditionRule
 from canaries.config import SUCCESSES
+from canaries.history.actions import read_actions
 from canaries.history.catalog import Entry, Severity
 from canaries.history.incidents import Incident, Incidents, Topic
 from canaries.monitor.canary_run import CanaryRun, unfinished
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
 from canaries.monitor.outages import LINGER_S, Outages, Witness
+from canaries.monitor.vantage import Vantage
 from canaries.notify.labelling import labels_of, severity_of
 from canaries.trouble import Trouble
 from reports.phrases import latency, percent, period, shortened
@@ -45,6 +47,7 @@ class Announcer:
         say: Callable[[str, str], None],
         now_s: Callable[[], float],
         wall_of: Callable[[float], float],
+        vantage: Vantage,
     ) -> None:
         self._run = canary_run
         self._incidents = incidents
@@ -53,6 +56,7 @@ class Announcer:
         self._say = say
         self._now_s = now_s
         self._wall_of = wall_of
+        self._vantage = vantage
         self._outages = Outages()
         self.firing: dict[str, Incident] = {}
         self.held: dict[str, Fields] = {}
@@ -137,7 +141,7 @@ class Announcer:
     def _end(self, change: AlarmChange) -> Fields:
         """Close the incident of an alarm that clears; return the further fields of its event."""
         incident = self._close_incident(change.name, self._wall(change.began_s), self._wall(change.ended_s))
-        if change.rule.selection is not None:  # they come and go
+        if change.rule.selection is not None or change.name in self._board.others:  # they come and go
             del self._rules[change.name]
         if incident is None or incident.first_failure is None or incident.ended is None:
             return {}
@@ -170,17 +174,29 @@ class Announcer:
             self.announce(self._board.sources.end(name, ended - self._now() + now_s, now_s))
 
     def _release_held(self) -> None:
-        """Page for the held alarms that have lost their excuse, and stop reminders of those that have got one."""
+        """Page for the held alarms that have lost their excuse, and stop reminders of those that have got one.
+
+        Nobody is reminded of an alarm that somebody has acknowledged, either.
+        """
         for name in list(self.held):
             if not self._is_held(self._rules[name]):
                 fields = self.held.pop(name)
                 self._run.backlog.write(partial(self._incidents.add_alarm, self.firing[name]))
                 self._emit(fields, fields.get("why", ""))
-        paged = self.firing.keys() - self.held if self._excuses.quiet else set()
-        muted = sorted(name for name in paged if self._is_held(self._rules[name]))
+        paged = self.firing.keys() - self.held
+        muted = sorted(self._acknowledged(paged) | {name for name in paged if self._is_excused(self._rules[name])})
         if muted != self._muted:
             self._muted = muted
             self._run.emit("muted", alarms=muted)
+
+    def _acknowledged(self, names: set[str]) -> set[str]:
+        actions = read_actions(self._run.run.canaries) if names else []
+        acknowledgements = [one for one in actions if one.kind == "acknowledge" and one.subject in names]
+        return {one.subject for one in acknowledgements if one.at >= self.firing[one.subject].fired}
+
+    def _is_excused(self, rule: Rule) -> bool:
+        """Like :meth:`_is_held`, but quick in the usual case that nothing is."""
+        return self._is_held(rule) if self._excuses.quiet else self._vantage.leaves_to_others(rule.name)
 
     def _escalate(self, now_s: float) -> None:
         """Fire an alarm again that was a warning only because of its endpoints, now that others fail too."""
@@ -211,7 +227,8 @@ class Announcer:
         text = f"alarm {fields['name']} {fields['state']}"
         style = "bold red" if fields["state"] == "fired" else "green"
         if fields.get("held"):
-            text, style = f"{text}, but is silenced", "yellow"
+            excuse = "is left to the monitor" if self._vantage.leaves_to_others(fields["name"]) else "is silenced"
+            text, style = f"{text}, but {excuse}", "yellow"
         self._say(f"{text}: {why}" if why else text, style)
 
     def _incident_of(self, rule: Rule, why: str, at: float) -> Incident:
@@ -250,7 +267,8 @@ class Announcer:
         fields = own_alarm_of(change) if is_custom else alarm_of(change, board.threshold)
         entry = self._entry(rule)
         fields |= {"severity": self._severity(rule), "topic": self._topic(rule)}
-        if labels := labels_of(rule, entry):
+        place = {"place": self._vantage.place} if self._vantage.place else {}
+        if labels := place | labels_of(rule, entry):
             fields["labels"] = labels
         if board.each != ZONE and entry is not None:
             fields |= {"endpoint": entry.name, "title": entry.title}
@@ -267,7 +285,7 @@ class Announcer:
     def _severity(self, rule: Rule) -> Severity:
         """An alarm on several endpoints is a warning as long as only endpoints with that severity make it fire."""
         severity = severity_of(rule, self._entry(rule))
-        is_inherited = not (rule.zone or rule.selection or "severity" in rule.labels or rule.name in self._own)
+        is_inherited = not (rule.zone or rule.selection or "severity" in rule.labels or self._is_own(rule))
         if severity == "warning" or not is_inherited or not self._warning:
             return severity
         if isinstance(rule, Composite):
@@ -278,11 +296,15 @@ class Announcer:
             is_minor = explains(self._warning, self._scope(rule), rule, self._board.present(rule))
         return "warning" if is_minor else severity
 
+    def _is_own(self, rule: Rule) -> bool:
+        """Whether an alarm is about the monitoring itself."""
+        return rule.name in self._own or rule.name in self._board.others
+
     def _topic(self, rule: Rule) -> Topic:
         if isinstance(rule, ConditionRule):
             topics: dict[str, Topic] = {"data": "data", "certificate": "certificate"}
             return topics.get(rule.name.partition("-")[0], "monitor")
-        if rule.name in self._own or isinstance(rule, RefusalRule):
+        if self._is_own(rule) or isinstance(rule, RefusalRule):
             return "monitor"
         return "availability" if _limit_ms(rule) is None else "latency"
 
@@ -298,6 +320,8 @@ class Announcer:
         details = []
         if change.zone in board.services and (error := self._trouble.errors.get(change.zone or "")):
             details.append(f"the last error: {error}")
+        if change.zone and (witnesses := self._vantage.witnesses(change.zone)):
+            details.append(witnesses)
         if change.rule.name == REGIONAL and (failing := self._failing_services(change.rule)):
             details.append(f"failing: {shortened(failing)}")
         if dissent := board.sources.dissent(board.service_of(change.rule)):
@@ -323,7 +347,9 @@ class Announcer:
         return self._now() - rule.look_back_s(self._board.windows.length_s) - self._board.grace_s
 
     def _is_held(self, rule: Rule) -> bool:
-        if rule.name in self._own or self._topic(rule) == "data":  # maintenance is when restores happen
+        if self._vantage.leaves_to_others(rule.name):
+            return True
+        if self._is_own(rule) or self._topic(rule) == "data":  # maintenance is when restores happen
             return False
         if rule.selection is not None:
             return bool(self._excuses.quiet_since([rule.selection.source], self._now() - AFTERMATH_S))

@@ -7,10 +7,10 @@ from typing import Final, NamedTuple
 
 from canaries.alarms.availability import RECORD_S, Window, window_for
 from canaries.alarms.board import AlarmBoard
-from canaries.alarms.evaluation import ZONE
+from canaries.alarms.evaluation import ZONE, Alarm
 from canaries.alarms.health import Policy
 from canaries.alarms.sources import WatchedSource
-from canaries.alarms.watchdog import MISSED, Watchdog, silence_limit_s
+from canaries.alarms.watchdog import MISSED, SILENCE_MIN_S, Watchdog, silence_limit_s
 from canaries.config import Endpoint, Probing
 from canaries.history.catalog import Entry
 from canaries.monitor.watchlist import Watchlist
@@ -47,12 +47,13 @@ def board_of(
     begin_s: float = 0.0,
     grace_s: float = 0.0,
     judged: Callable[[Window], object] = lambda window: None,
+    others: Mapping[str, Alarm] | None = None,
     earlier: AlarmBoard | None = None,
 ) -> AlarmBoard:
     """``grace_s`` is how long a probe may take to be read, unless its endpoint has a limit of its own."""
     policies = {one.az: _policy_of(one, entries[one.az], settings, grace_s) for one in endpoints}
     limits_s = {name: silence_limit_s(policy.interval_s, policy.grace_s) for name, policy in policies.items()}
-    source_limit_s = MISSED * settings.window_s + min(limits_s.values(), default=0.0)
+    source_limit_s = MISSED * settings.window_s + min(limits_s.values(), default=SILENCE_MIN_S)
     watchdog = Watchdog(
         settings.canaries,
         limits_s,
@@ -80,6 +81,7 @@ def board_of(
         sources=[_watched(source) for source in settings.sources],
         limits_ms=watchlist.limits_ms,
         disabled=watchlist.disabled,
+        others=others,
         earlier=earlier,
     )
 

@@ -24,7 +24,7 @@ from loadgen.address import Address, on_aws, proxy_for, region_of
 from loadgen.dynamodb.aws_credentials import KeyChain
 from loadgen.fleet import Credentials, on_this_host
 from loadgen.profiles import OpName
-from reports.phrases import named, shortened
+from reports.phrases import counted, named, shortened
 from reports.rundir import Plan
 
 EACH: Final = "endpoint"
@@ -62,12 +62,11 @@ def endpoints_watched(
     keep_table: bool,
     say: Callable[[str], object],
     operations: Sequence[OpName] = STEPS,
-    watch_file: str | None = None,
+    plan: Plan | None = None,
 ) -> MonitorTarget:
     """Build a monitoring target from endpoints, treated as independent databases and probed by one local canary.
 
-    ``say`` prints notes for the user. ``watch_file`` is the file that lists the endpoints, if any.
-    Only DynamoDB needs ``keys``.
+    ``say`` prints notes for the user. ``plan`` is from :func:`plan_of`. Only DynamoDB needs ``keys``.
     """
     if keys is not None and keys.throw_away:
         say("throw-away keys are used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, name others")
@@ -77,8 +76,8 @@ def endpoints_watched(
                 say(f"endpoint {endpoint.az} is reached through the proxy {proxy.address.url}")
         except ValueError as error:
             raise InputError(str(error)) from None
-    plan = plan_of(endpoints, watch_file)
-    name = _name_of(endpoints)
+    plan = plan or plan_of(endpoints, None)
+    name = plan.extra["subject"]
     return MonitorTarget(
         id=plan.extra["fingerprint"],
         name=name,
@@ -92,18 +91,26 @@ def endpoints_watched(
     )
 
 
-def plan_of(endpoints: Sequence[Endpoint], watch_file: str | None) -> Plan:
-    """The part of a run's plan that follows the endpoints."""
+def plan_of(
+    endpoints: Sequence[Endpoint], watch_file: str | None, name: str = "", place: str = "", places: Sequence[str] = ()
+) -> Plan:
+    """The part of a run's plan that follows the endpoints, the monitor's name and place, and its other places."""
     given = [f"{endpoint.az}={endpoint.url}" for endpoint in endpoints]
     if watch_file:
         given.append("watch")  # it counts by other rules, so it gets a directory of its own
+    if places:
+        given += ["places", *sorted(places)]
+    subject = _name_of(endpoints) if endpoints and not places else name or named("place", places or [place])
     extra = {
+        "subject": subject,
+        "name": ", ".join(filter(None, [name, place and f"place {place}"])),
         "each": EACH,
         "endpoints": [endpoint.az for endpoint in endpoints],
         "fingerprint": f"endpoints-{hashlib.sha256(' '.join(given).encode()).hexdigest()[:8]}",
         "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
     }
-    title = f"Canaries at {_name_of(endpoints)}"
+    is_many = len(endpoints) > NAMED_MAX and not places
+    title = str(extra["name"]) or f"Canaries at {counted(len(endpoints), EACH) if is_many else subject}"
     return Plan(playbook="canaries", title=title, tags=["canaries"], checks=[], extra=extra)
 
 

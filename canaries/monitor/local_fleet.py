@@ -62,6 +62,8 @@ class LocalFleet(CanaryFleet):
         ]
         self._logs = canary_run.run.canaries
         self._backlog = canary_run.backlog
+        self.keeps_copies = True
+        """Whether its probes are what the dashboard is to show."""
         self._copies: dict[str, ProbeLog] = {}
         self._restarts: Counter[str] = Counter()
         self._restart_s: dict[str, float] = {}
@@ -150,7 +152,7 @@ class LocalFleet(CanaryFleet):
 
     def _lines(self, az: str) -> list[bytes]:
         lines = super()._lines(az)
-        if lines:
+        if lines and self.keeps_copies:
             self._backlog.attempt(partial(self._copy, az, lines))
         return lines
 

@@ -27,10 +27,9 @@ from canaries.history.catalog import Catalog
 from canaries.history.incidents import Incidents, read_incidents
 from canaries.history.overview import Overview
 from canaries.history.series import Series
-from canaries.history.timekeeper import Timekeeper
 from canaries.metrics.meter import AlarmSeen, Meter
 from canaries.monitor.announcer import Announcer
-from canaries.monitor.boards import BoardSettings, board_of, entries_of
+from canaries.monitor.boards import BoardSettings, board_of
 from canaries.monitor.canary_run import CanaryRun, Companion, wall_of
 from canaries.monitor.display import (
     LONG_S,
@@ -46,6 +45,7 @@ from canaries.monitor.display import (
 from canaries.monitor.excuses import Excuses, planned_periods
 from canaries.monitor.publisher import Publisher
 from canaries.monitor.silences import read_silences
+from canaries.monitor.vantage import Surroundings, Vantage
 from canaries.monitor.watchlist import Watchlist
 from canaries.notify.labelling import NOTIFY_FILE_REFUSED
 from canaries.notify.routing import route
@@ -66,7 +66,6 @@ REVIEW_S = 1.0
 """The interval for reading silences and faults, and for publishing."""
 UPTIME_S = 60.0
 """The longest interval for storing uptime."""
-UPTIME_BYTES = 300
 CELL_BYTES, PROBE_BYTES = 600, 32
 """The memory of a window."""
 NOTHING_MORE = Watchlist()
@@ -94,12 +93,14 @@ class CanaryWatch:
         overview: Overview | None = None,
         console: Console | None = None,
         faults_of: Callable[[Path], Sequence[str]] = lambda targets: (),
+        vantage: Vantage | None = None,
     ) -> None:
         self.fleet = fleet
         self.companion = companion
         self.canary_run = canary_run
         self.series = series
         self.overview = overview
+        self.vantage = vantage or Vantage()
         self.operations = probing.operations
         self.console = console or Console(stderr=True)
         self.budgets: list[ErrorBudget] = []
@@ -113,7 +114,6 @@ class CanaryWatch:
         self.meter.read_only = self.read_only
         self._faults_of = faults_of
         self._budgets_at = self._review_at = self._uptime_at = 0.0
-        self._timekeeper = Timekeeper()
         self._stalling = Stalling()
         self._complaints: dict[str, str] = {}
         self._silent: dict[str, str] = {}
@@ -122,7 +122,10 @@ class CanaryWatch:
         self._excuses = Excuses()
         self._publisher = Publisher(canary_run, self._incidents, self.note)
         self._announcer = Announcer(
-            canary_run, self._incidents, self._excuses, self.trouble, self._print, boot_s, wall_of
+            canary_run, self._incidents, self._excuses, self.trouble, self._print, boot_s, wall_of, self.vantage
+        )
+        self.vantage.begin(
+            Surroundings(canary_run, fleet, series, self._incidents, self._excuses, self.note, boot_s, wall_of)
         )
         self._files: list[EditedFile] = list(REFUSED) if canary_run.receivers else ["watch file"]
         sources = list(overview.sources.values()) if overview else []
@@ -183,28 +186,30 @@ class CanaryWatch:
             for one in reversed(incidents)
             if one.cleared is not None and one.name in self.board.built_in
         }
+        self.vantage.resume(sorted(self.canary_run.firing), unfinished)
         self.board.resume(windows, self.canary_run.firing, self._dead, courses, cleared_s)
         self._announcer.resume(unfinished)
 
     def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> None:
-        """Set up the alarms for the fleet's endpoints."""
-        fleet = self.fleet
-        entries = entries_of(fleet.endpoints, watchlist, fleet.interval_s)
+        """Set up the alarms for the endpoints that are watched now."""
+        view = self.vantage.view(watchlist)
+        endpoints, entries, watchlist, grace_s = view
         self.watchlist = watchlist
         self.board: AlarmBoard = board_of(
             self._settings,
-            fleet.endpoints,
+            endpoints,
             entries,
             watchlist,
             begin_s=boot_s(),
-            grace_s=fleet.grace_s,
+            grace_s=grace_s,
             judged=self._keep,
+            others=self.vantage.alarms,
             earlier=earlier,
         )
         assert self.board.watchdog is not None
         self.watchdog = self.board.watchdog
-        self._timekeeper.watch(self.board.policies)
-        sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in fleet.endpoints}
+        self.vantage.adopt(self.board, view)
+        sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in endpoints}
         self.meter.watch(self.board.zones, {az: sent[az] for az in self.board.services})
         self.trouble.keep_only(entries)
         self._silent = {name: text for name, text in self._silent.items() if name in entries}
@@ -214,8 +219,8 @@ class CanaryWatch:
         self._publisher.watch(watchlist.status_page)
         self._review_at = 0.0
         if self.overview is not None:
-            self.overview.watch(fleet.endpoints)
-        interval_s = min((entry.interval_s for entry in entries.values()), default=fleet.interval_s)
+            self.overview.watch(endpoints)
+        interval_s = min((entry.interval_s for entry in entries.values()), default=self.fleet.interval_s)
         schedule = ProbeSchedule(
             sent, interval_s, window_for(interval_s, self._settings.window_s), sources=sources.keys()
         )
@@ -301,7 +306,7 @@ class CanaryWatch:
     def look(self) -> None:
         """Process the probes recorded since the last call."""
         now_s = boot_s()  # first: a pause after reading must not close a window whose probes are still unread
-        probes = self.fleet.probes()
+        probes = self.vantage.probes(now_s)
         is_review = now_s >= self._review_at
         if is_review:
             self._review_at = now_s + REVIEW_S
@@ -318,7 +323,7 @@ class CanaryWatch:
         self._announce(self.board.tick(now_s))
         if now_s >= self._uptime_at:
             self._uptime_at = now_s + min(self._settings.window_s, UPTIME_S)
-            self._keep_uptime(now_s - self.board.grace_s)
+            self.vantage.keep_uptime(now_s - self.board.grace_s)
         if is_review:
             self._review(now_s)
         if self.board.last is not self._shown and self.board.last is not None:
@@ -339,7 +344,7 @@ class CanaryWatch:
         self.good += probe.good
         counts = not self._excuses.is_in_maintenance(probe.endpoint_az, sent)
         self.board.take(probe, counts=counts)
-        self._timekeeper.take(probe, counts=counts)
+        self.vantage.take(probe, counts=counts)
         self.meter.take(probe)
         self.trouble.take(probe)
         if self.overview is not None:
@@ -354,6 +359,7 @@ class CanaryWatch:
         delivered = self.overview.look(now_s, booted, in_maintenance) if self.overview else []
         for fed in delivered:
             name = fed.customers.source
+            self.vantage.read(fed.customers)
             if fed.ends_window:
                 self._say(source_line(fed.window))
             self._announce(self.board.read(fed.customers, counts=name not in in_maintenance))
@@ -370,10 +376,6 @@ class CanaryWatch:
         return {
             name for name in self.board.sources.sources for at in times if self._excuses.is_in_maintenance(name, at)
         }
-
-    def _keep_uptime(self, end_s: float) -> None:
-        if uptimes := self._timekeeper.until(end_s, wall_of(0.0)):
-            self.canary_run.backlog.write(partial(self.series.add_uptime, uptimes), UPTIME_BYTES * len(uptimes))
 
     def _update_excuses(self, now: float) -> None:
         before, known = self._excuses.quiet, set(self._excuses.periods)
@@ -396,6 +398,7 @@ class CanaryWatch:
         self._announce(self.watchdog.report(DISK_FULL, bool(backlog.problem), now_s, why))
         if verdict := self._stalling.verdict(now_s):
             self._announce(self.watchdog.report(STALLED, verdict[0], now_s, verdict[1]))
+        self._announce(self.vantage.review(list(self._announcer.firing.values()), now_s))
         self._announcer.review(now_s)
         self.fleet.unwell = {one.endpoint for one in self._announcer.firing.values() if one.topic == "availability"}
         self._publish(now_s)
@@ -422,12 +425,14 @@ class CanaryWatch:
         self.look()
         for window in self.board.windows.unfinished(boot_s()):
             self._keep(window, whole=False)
-        self._keep_uptime(boot_s())
+        self.vantage.keep_uptime(boot_s())
         if self.overview is not None:
-            self.overview.finish(boot_s(), wall_of(0.0), self._sources_in_maintenance(wall_of(boot_s())))
+            for fed in self.overview.finish(boot_s(), wall_of(0.0), self._sources_in_maintenance(wall_of(boot_s()))):
+                self.vantage.read(fed.customers)
         self._read_budgets()
 
     def close(self) -> None:
+        self.vantage.close()
         self._announcer.revise_courses(with_recoveries=True)
         self._publisher.close()
         self.canary_run.backlog.write(self._incidents.close)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from canaries.alarms.evaluation import Rule, SlowRule
 from canaries.history.catalog import Entry
+from canaries.watch.endpoint import AlarmSettings
 from canaries.watch.file import StatusSettings
 from canaries.watch.maintenance import PlannedPeriod
+from canaries.watch.places import PlacesSettings
 
 PROMPT_SHARE: Final = 0.9
 
@@ -26,6 +28,15 @@ class Watchlist(NamedTuple):
     """Patterns for the names of built-in alarms."""
     limits_ms: Sequence[float] = ()
     warnings: Sequence[str] = ()
+    alarm: AlarmSettings = AlarmSettings()
+    places: PlacesSettings | None = None
+    digests: Mapping[str, str] = {}
+    """Of each endpoint's entry in the watch file, where places are compared."""
+    expand: Callable[[Sequence[str] | None], Watchlist] | None = None
+
+    def for_endpoints(self, names: Sequence[str] | None) -> Watchlist:
+        """The watchlist as its files have it, with the rules' alarms for these endpoints, or for the file's own."""
+        return self if self.expand is None else self.expand(names)
 
     @property
     def latency_rules(self) -> list[Rule]:

@@ -32,7 +32,7 @@ VARIABLE_MAX: Final = 10_000
 def summary(notice: Notice) -> str:
     """Summarize a notification in one human-readable sentence."""
     if notice.state == "heartbeat":
-        return f"canaries watch {notice.watched}"
+        return f"canaries watch {_service(notice)}"
     if notice.state == "test":
         return "a test alarm of Blackstart: nothing is wrong"
     share = "" if notice.availability is None else f": availability {percent(notice.availability)}"
@@ -46,6 +46,11 @@ def summary(notice: Notice) -> str:
 
 
 def _service(notice: Notice) -> str:
+    place = notice.labels.get("place")
+    return f"{_subject(notice)} at place {place}" if place else _subject(notice)
+
+
+def _subject(notice: Notice) -> str:
     if notice.endpoint and notice.title not in ("", notice.endpoint):
         return f"{notice.title} ({notice.endpoint})"
     return notice.endpoint or notice.watched

@@ -156,7 +156,7 @@ class Notifier:
     """Sends a run's notifications to all receivers of a notify file. For the arguments, see :class:`Episodes`.
 
     A game day sends no heartbeats, since their end would page. Its alarms end with it, as its cluster does.
-    Without a ``store``, notifications wait in memory.
+    Without a ``store``, notifications wait in memory. The heartbeat has the label ``place``, if there is one.
     """
 
     def __init__(
@@ -168,7 +168,9 @@ class Notifier:
         game_day: str = "",
         *,
         store: Store | None = None,
+        place: str = "",
     ) -> None:
+        self._labels = {"place": place} if place else {}
         self._game_day = game_day
         self._report = report
         self._reporting = threading.Lock()
@@ -305,7 +307,7 @@ class Notifier:
     def _outbox_of(self, receiver: Receiver) -> NoticeQueue:
         heartbeat, every_s = None, NEVER
         if receiver.heartbeat_s and not self._game_day:
-            heartbeat = Notice(WATCHING, "heartbeat", self._episodes.watched, time.time())
+            heartbeat = Notice(WATCHING, "heartbeat", self._episodes.watched, time.time(), labels=self._labels)
             every_s = receiver.heartbeat_s
         common = (self._store, receiver.name, heartbeat, every_s)
         if receiver.alertmanager is not None:

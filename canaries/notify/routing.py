@@ -119,8 +119,8 @@ def _able_to_fire(rule: Rule, entries: Mapping[str, Entry]) -> list[str]:
 
 
 def _without_game_day(receiver: Receiver) -> Match:
-    """A receiver's ``match`` without the label that any alarm can get from a fault."""
-    return Match({name: value for name, value in receiver.match.items() if name != "game_day"})
+    """A receiver's ``match`` without the labels that any alarm can get from a fault or a place."""
+    return Match({name: value for name, value in receiver.match.items() if name not in ("game_day", "place")})
 
 
 def _unmatched(receiver: str, match: Match, alarms: Collection[Mapping[str, str]]) -> Iterator[Unmatched]:

@@ -90,8 +90,8 @@ def alarms_of(rule: AlertRule, zones: Sequence[str], window_s: float, above: Map
     one: dict[str, Any] = {"windows": 1, "of": 1, "clear_windows": clear_windows or 1, **said}
     if rule.composite is not None:
         members = [member for name in dict.fromkeys(rule.composite.alerts) for member in above[name]]
-        count = {"any": 1, "all": len(members)}.get(str(rule.composite.count)) or int(rule.composite.count)
-        cause_s = max(member.cause_s for member in members) + rule.for_
+        count = {"any": 1, "all": len(members) or 1}.get(str(rule.composite.count)) or int(rule.composite.count)
+        cause_s = max((member.cause_s for member in members), default=0.0) + rule.for_
         names = tuple(member.name for member in members)
         return [Composite(rule.alert, None, 0.0, members=names, count=count, cause_s=cause_s, **one)]
     heeds: dict[str, Any] = {

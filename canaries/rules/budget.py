@@ -18,7 +18,7 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from canaries.history.series import COARSE_S, block_of
+from canaries.history.series import COARSE_S, block_of, revision_of
 from canaries.rules.account import Slice, Totals, WindowTotals, is_apart, seconds_watched, slices, source_slices
 from canaries.rules.objective import DEFAULT, Objective
 from canaries.sources.store import FILE as SOURCES
@@ -80,7 +80,7 @@ def budgets(
     with _READING, suppress(OSError, sqlite3.Error, ValidationError):
         own = not objectives and stored.exists()
         text = stored.read_bytes() if own else _STORED.dump_json(tuple(objectives or DEFAULT), by_alias=True)
-        books = _books(series, text, series.stat().st_ino, now // 86400)
+        books = _books(series, text, series.stat().st_ino, revision_of(series), now // 86400)
         books.catch_up(now)
         return [
             budget_of(objective, az, accounts.get(az, WindowTotals()), now, books.first, read_only)
@@ -143,8 +143,8 @@ def _reading(path: Path) -> Iterator[sqlite3.Connection]:
 
 
 @lru_cache(maxsize=2)
-def _books(series: Path, objectives: bytes, inode: int, day: float) -> _Books:
-    """The cached error budget totals of a series database; rebuilt for a new file and daily, to drop pruned data."""
+def _books(series: Path, objectives: bytes, inode: int, revision: int, day: float) -> _Books:
+    """The cached error budget totals of a series database; rebuilt for a new or corrected file, and daily."""
     return _Books(series, _STORED.validate_json(objectives))
 
 

@@ -16,7 +16,7 @@ from canaries.sources.routers import NO_ROUTERS, RouterMetrics, Routers
 from canaries.watch.source import SecondSource
 
 
-def opened(source: SecondSource, routers: RouterMetrics = NO_ROUTERS, position: str = "") -> Source:
+def opened(source: SecondSource, position: str = "", routers: RouterMetrics = NO_ROUTERS) -> Source:
     """``routers`` are those of the watched cluster. Nothing is read yet. Raises :class:`InputError`."""
     access = Access(source.tenant, tls_of(source.tls), source.use_proxy)
     if source.access_log is not None:

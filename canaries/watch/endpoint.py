@@ -27,6 +27,9 @@ def _label_name(text: str) -> str:
     return text
 
 
+Labels = Annotated[dict[Annotated[str, AfterValidator(_label_name)], str], Field(max_length=20)]
+
+
 def _mark_variant(shape: Shape, model: type[Any]) -> None:
     shape.update(keyed(model.kind))
 
@@ -63,9 +66,7 @@ class WatchedEndpoint(Strict):
     name: Name | None = Field(default=None, description="in alarms, rules and pages; else its zone, or host and port")
     title: str = Field(default="", max_length=100, description="for people")
     group: str = Field(default="", max_length=100, description="its heading on pages, and the label `group`")
-    labels: dict[Annotated[str, AfterValidator(_label_name)], str] = Field(
-        default={}, max_length=20, description="of its alarms, by which receivers can choose"
-    )
+    labels: Labels = Field(default={}, description="of its alarms, by which receivers can choose")
     public: bool = Field(default=False, description="whether the status page shows it; it then needs a title")
     interval: Interval | None = Field(default=None, description="overrides the file's")
     timeout: Annotated[Seconds, Field(ge=0.1, le=60)] | None = Field(default=None, description="overrides the file's")

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final, Literal
 
-from pydantic import Field, PrivateAttr, field_validator
+from pydantic import Field, PrivateAttr, field_validator, model_validator
 
 from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
@@ -22,6 +22,7 @@ from canaries.sources.counts import CANARIES
 from canaries.watch.endpoint import AlarmSettings, Interval, WatchedEndpoint
 from canaries.watch.fields import Table
 from canaries.watch.maintenance import PlannedPeriod
+from canaries.watch.places import MonitorAccess, PlacesSettings, digests_of
 from canaries.watch.registry import AnyEndpoint
 from canaries.watch.source import SecondSource
 from loadgen.journey.templates import without_secrets
@@ -43,9 +44,10 @@ class StatusSettings(Strict):
 
 
 class WatchFile(Strict):
-    """The endpoints that canaries watch. Without any, they watch the cluster that you started."""
+    """The endpoints that canaries watch. Without any, and without places, they watch the cluster that you started."""
 
     version: Literal[1] = Field(description="of this format")
+    name: str = Field(default="", max_length=100, description="of this monitor, for its dashboard")
     endpoints: list[AnyEndpoint] = Field(default=[], min_length=1, max_length=PAGES_MAX)
     operations: list[DatabaseOp] = Field(
         default=[], min_length=1, description=f"for DynamoDB, of {', '.join(ALL_OPERATIONS)}; all by default"
@@ -62,6 +64,9 @@ class WatchFile(Strict):
     maintenance: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these spend no budget")
     silences: list[PlannedPeriod] = Field(default=[], max_length=PERIODS_MAX, description="these do")
     status_page: StatusSettings | None = None
+    places: PlacesSettings | None = None
+    monitor: MonitorAccess = MonitorAccess()
+    _text: str = PrivateAttr(default="")
     _variables: dict[str, str] = PrivateAttr(default_factory=dict)
     _warnings: list[str] = PrivateAttr(default_factory=list)
 
@@ -74,6 +79,16 @@ class WatchFile(Strict):
     def variables(self) -> dict[str, str]:
         """The values that were put in for ``${NAME}``, which may be secrets."""
         return self._variables
+
+    def digests(self) -> dict[str, str]:
+        """By endpoint, a digest of its entry, which is the same at places whose files differ only in variables."""
+        return dict(zip((entry.called for entry in self.endpoints), digests_of(self._text), strict=False))
+
+    @model_validator(mode="after")
+    def has_places_for_its_sources(self) -> WatchFile:
+        if self.places is None and any(one.from_places for one in self.sources):
+            raise ValueError("a source 'from-places' needs 'places'")
+        return self
 
     @field_validator("endpoints")
     @classmethod
@@ -143,6 +158,7 @@ def load(name: str, environment: Mapping[str, str] = os.environ) -> WatchFile:
         # After a reload they are logged, and shown on the dashboard.
         problems = [without_secrets(problem, variables.used) for problem in in_order(document.problems)]
         raise DocumentError(source.name_of(path), problems)
+    file._text = text
     file.variables.update(variables.used)
     document.warn_of_units(_UNITS_MEANT)
     for place, names in document.unset.items():

@@ -15,7 +15,7 @@ from canaries.sources.routes import ROUTES_MAX
 from canaries.watch.endpoint import Name
 from canaries.watch.fields import URL_SCHEMA, Texts, origin_of
 
-KINDS: Final = ("prometheus", "access_log", "routers", "histories")
+KINDS: Final = ("prometheus", "access_log", "routers", "histories", "from_places")
 OWNERS: Final = {
     **dict.fromkeys(("query", "metric", "match"), ("prometheus",)),
     **dict.fromkeys(("authorization_file", *Access._fields), ("prometheus", "routers")),
@@ -51,6 +51,7 @@ class SecondSource(Strict):
         default=None, description="true for the routers of the watched cluster, or the URLs of their metrics"
     )
     histories: str | None = Field(default=None, description="the --out of blackstart load, or one of its runs")
+    from_places: Literal[True] | None = Field(default=None, description="the sum of the places' sources of this name")
     alarms: bool = Field(default=False, description="whether its errors page: for each table or route, and for all")
     no_traffic: Annotated[Seconds, Field(ge=1)] | None = Field(
         default=None, description="pages when no customer has sent a request for so long"
@@ -86,7 +87,7 @@ class SecondSource(Strict):
     def is_one_thing(self) -> SecondSource:
         """Validate that the source is of one kind, with only the fields that apply to it."""
         if sum(getattr(self, kind) is not None for kind in KINDS) != 1:
-            raise ValueError("a source has one of 'access-log', 'prometheus', 'routers' and 'histories'")
+            raise ValueError("a source has one of 'access-log', 'prometheus', 'routers', 'histories' and 'from-places'")
         for field in sorted(self.model_fields_set & OWNERS.keys()):
             if self.kind not in OWNERS[field]:
                 raise ValueError(f"only '{OWNERS[field][0]}' has '{field}'".replace("_", "-"))

@@ -28,19 +28,25 @@ from canaries.monitor.local_fleet import LocalFleet, spool
 from canaries.monitor.loop import CanaryWatch
 from canaries.monitor.reloading import Reloader, reloading
 from canaries.monitor.summary import summary
+from canaries.monitor.vantage import Vantage
 from canaries.monitor.writers import Writers
 from canaries.notify.file import NotifyFile, load
 from canaries.orders import ServiceOrders
-from canaries.sources.opening import routers_of
+from canaries.places.as_monitor import AsMonitor
+from canaries.places.counts import FromPlaces
+from canaries.sources.counts import Source
+from canaries.sources.opening import opened, routers_of
+from canaries.watch.source import SecondSource
 from chaos.broken_pipe import hangup_interrupts
 from chaos.commands.deployer import deployer
 from chaos.commands.options import ClusterOption, ForceOption
 from chaos.commands.terminal import at_terminal, console
 from chaos.commands.watching.breakdown import ByOption, LastOption, ShowOption, show_breakdown
-from chaos.commands.watching.edits import Edition, Edits, NotifyEdits, active_faults
+from chaos.commands.watching.edits import Edition, Edits, NotifyEdits, active_faults, plan_for
 from chaos.commands.watching.metrics import ListenOption, MetricsOption, listening, serving
 from chaos.commands.watching.notify import NotifyOption, tell_receivers, warn
 from chaos.commands.watching.output import unblocked_stderr
+from chaos.commands.watching.places import MonitorOption, PlaceOption, Role, collecting, role_of
 from chaos.commands.watching.request import WatchRequest, wanted_by
 from chaos.commands.watching.restart_command import command_of
 from chaos.commands.watching.rules import LocatedRules, RulesOption, rules_of
@@ -120,6 +126,8 @@ def canaries(
     delete_writes: DeleteWritesOption = False,
     yes: Annotated[bool, typer.Option("--yes", help="Accept the cost of requests to AWS.")] = False,
     out: Annotated[Path, typer.Option(help="Where every probe and alarm is recorded.")] = Path("runs"),
+    place: PlaceOption = None,
+    monitor: MonitorOption = None,
     rules: RulesOption = None,
     notify: NotifyOption = None,
     test: TestOption = False,
@@ -135,20 +143,15 @@ def canaries(
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout at the end.")] = False,
 ) -> None:
     """Watch URLs, journeys, data stores or a cluster, and raise alarms for outages, latency and lost data."""
-    if show is not None:
-        show_breakdown(show, out, by, last, as_json=as_json)
-        return
-    if by or last:
-        raise InputError("--by and --last are for --show", hint="blackstart canaries --show latest --by operation")
-    if (silence, duration, reason) != (None, None, None):
-        silence_by_hand(silence, duration, reason, out)
+    if _only_shows_or_silences(show, by, last, (silence, duration, reason), out, as_json=as_json):
         return
     asked = {"interval": interval, "window": window, "timeout": timeout, "threshold": threshold}
     given = {name: value for name, value in asked.items() if value is not None}
     reloader: Reloader[Edition] = Reloader(watch_file)
-    read = partial(wanted_by, watch_file, endpoint or (), table, given, write_limit)
+    read = partial(wanted_by, watch_file, endpoint or (), table, given, write_limit, is_place=monitor is not None)
     wanted = read()
-    if cluster is not None and wanted.endpoints:
+    role = role_of(place, monitor, wanted)
+    if cluster is not None and wanted.is_at_endpoints:
         raise InputError(f"give --cluster or {'--endpoint' if endpoint else 'endpoints in the watch file'}, not both")
     if print_policy:
         show_policy(wanted, keep_table=keep_table)
@@ -157,21 +160,42 @@ def canaries(
         all_writers(wanted, out=out).delete_all()
         return
     if test:
-        monitor = as_if_started(wanted, rules_of(rules, threshold), out) if wanted.endpoints else None
-        raise typer.Exit(try_everything(notify, monitor, may_write=allow_writes, as_json=as_json))
+        started = as_if_started(wanted, rules_of(rules, threshold), out) if wanted.is_at_endpoints else None
+        raise typer.Exit(try_everything(notify, started, role, may_write=allow_writes, as_json=as_json))
     notify_edits = NotifyEdits(notify)
     receivers = None if notify is None else load(notify)[0]
     written = rules_of(rules, threshold)
     writers_of = partial(allowed_writers, out=out, allowed=allow_writes)
     writers_of(wanted)  # before any question about costs
-    if wanted.endpoints:
+    if wanted.is_at_endpoints:
         agree_to_cost(wanted, agreed=yes)
-        watched = continued(at_endpoints(wanted, keep_table), out)
+        watched = continued(at_endpoints(wanted, keep_table, role.place), out)
     else:
         watched = deployer("Give --endpoint or --watch.").monitor_target(cluster, force=force)
-    again = command_of(context, None if wanted.endpoints else watched.id)
-    reporting = Reporting(out, receivers, notify_edits, listening(metrics, listen), as_json)
+    again = command_of(context, None if wanted.is_at_endpoints else watched.id)
+    reporting = Reporting(out, receivers, notify_edits, listening(metrics, listen), as_json, role)
     watch_until(seconds, Edits(wanted, watched, written, reloader, read, writers_of), reporting, again)
+
+
+def _only_shows_or_silences(
+    show: str | None,
+    by: str | None,
+    last: str | None,
+    silence: tuple[str | None, str | None, str | None],
+    out: Path,
+    *,
+    as_json: bool,
+) -> bool:
+    """Do what needs no canaries, if that is what the options ask for. Returns whether they do."""
+    if show is not None:
+        show_breakdown(show, out, by, last, as_json=as_json)
+        return True
+    if by or last:
+        raise InputError("--by and --last are for --show", hint="blackstart canaries --show latest --by operation")
+    if silence != (None, None, None):
+        silence_by_hand(*silence, out)
+        return True
+    return False
 
 
 def show_policy(wanted: WatchRequest, *, keep_table: bool) -> None:
@@ -197,13 +221,14 @@ def allowed_writers(wanted: WatchRequest, *, out: Path, allowed: bool) -> Writer
 
 
 class Reporting(NamedTuple):
-    """The destinations of the canaries' results: a directory, receivers of notifications, and a socket for metrics."""
+    """The destinations of the canaries' results: a directory, receivers, a socket for metrics, and a monitor."""
 
     out: Path
     receivers: NotifyFile | None
     notify_edits: NotifyEdits
     metrics: socket.socket | None
     as_json: bool
+    role: Role = Role()
 
 
 def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again: str) -> None:
@@ -213,7 +238,9 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
     for source in wanted.sources:
         routers_of(source, edits.watched.routers)
     writers.prepare()
+    listener = reporting.role.listener()
     canary_run = CanaryRun(edits.watched, reporting.out, again)
+    vantage = reporting.role.vantage(canary_run)
     edits.store_objectives(canary_run)
     with (
         unblocked_stderr(),
@@ -221,9 +248,9 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
         reloading({edits.reloader: edits.load, notify_edits.reloader: notify_edits.load}),
         registered(edits.watched) as use,
         spool() as directory,
-        running(canary_run, wanted, writers.orders, use, directory) as (fleet, companion, series, overview),
+        running(canary_run, wanted, writers.orders, use, directory, vantage) as (fleet, companion, series, overview),
     ):
-        notifier = tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window)
+        notifier = tell_receivers(reporting.receivers, canary_run, (OF + 1) * spec.window, vantage.place)
         watch = CanaryWatch(
             fleet,
             companion,
@@ -236,7 +263,9 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
             overview=overview,
             console=console(),
             faults_of=active_faults,
+            vantage=vantage,
         )
+        edits.store_objectives(canary_run, len(watch.board.zones))
 
         def apply_edits() -> None:
             edits.apply(watch)
@@ -244,7 +273,7 @@ def watch_until(seconds: float | None, edits: Edits, reporting: Reporting, again
                 notify_edits.apply(watch, notifier)
 
         with closing(watch):
-            with serving(watch.meter, reporting.metrics):
+            with serving(watch.meter, reporting.metrics), collecting(vantage, reporting.role, listener):
                 end_s = None if seconds is None else boot_s() + seconds
                 watch.until(end_s, use.told if use else lambda: None, apply_edits)
             problems = fleet.stop()
@@ -262,7 +291,12 @@ def registered(watched: MonitorTarget) -> AbstractContextManager[Use | None]:
 
 @contextmanager
 def running(
-    canary_run: CanaryRun, wanted: WatchRequest, orders: ServiceOrders | None, use: Use | None, spool_directory: Path
+    canary_run: CanaryRun,
+    wanted: WatchRequest,
+    orders: ServiceOrders | None,
+    use: Use | None,
+    spool_directory: Path,
+    vantage: Vantage,
 ) -> Iterator[tuple[CanaryFleet, Companion, Series, Overview]]:
     """Start the canaries and open their stores; always clean up on exit."""
     watched, run, backlog = canary_run.watched, canary_run.run, canary_run.backlog
@@ -274,7 +308,7 @@ def running(
             backlog.write(partial(take_over_series, watched, run))
         with (
             closing(Series(run.canaries / "series.sqlite")) as series,
-            closing(overview_of(canary_run, endpoints, wanted)) as overview,
+            closing(overview_of(canary_run, endpoints, wanted, vantage)) as overview,
         ):
             fleet.launch(watched.launcher)
             fleet.await_ready(READY_LIMIT_S)
@@ -293,9 +327,16 @@ def running(
         canary_run.close(ended)
 
 
-def overview_of(canary_run: CanaryRun, endpoints: Sequence[Endpoint], wanted: WatchRequest) -> Overview:
-    directory, routers = canary_run.run.canaries, canary_run.watched.routers
-    return Overview(directory, endpoints, wanted.table, wanted.sources, canary_run.backlog.write, routers)
+def overview_of(
+    canary_run: CanaryRun, endpoints: Sequence[Endpoint], wanted: WatchRequest, vantage: Vantage
+) -> Overview:
+    def open_source(source: SecondSource, position: str) -> Source:
+        if source.from_places and isinstance(vantage, AsMonitor):
+            return FromPlaces(vantage.journal, source.name, position)
+        return opened(source, position, canary_run.watched.routers)
+
+    directory, write = canary_run.run.canaries, canary_run.backlog.write
+    return Overview(directory, endpoints, wanted.table, wanted.sources, write, open_source)
 
 
 def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:
@@ -309,7 +350,7 @@ def prepared(watched: MonitorTarget, canary_run: CanaryRun, table: str) -> tuple
         raise
 
 
-def at_endpoints(wanted: WatchRequest, keep_table: bool) -> MonitorTarget:
+def at_endpoints(wanted: WatchRequest, keep_table: bool, place: str = "") -> MonitorTarget:
     """Build the canaries' target from endpoints; sends nothing. Raises :class:`InputError`."""
     try:
         keys = KeyChain(on_aws=any(map(is_paid, wanted.databases))) if wanted.databases else None
@@ -319,7 +360,7 @@ def at_endpoints(wanted: WatchRequest, keep_table: bool) -> MonitorTarget:
             keep_table=keep_table,
             say=warn,
             operations=wanted.probing.operations,
-            watch_file=wanted.watch_file,
+            plan=plan_for(wanted, place),
         )
     except NoCredentials as error:
         raise InputError(str(error)) from error

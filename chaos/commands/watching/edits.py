@@ -28,6 +28,7 @@ from canaries.watch.file import ENDPOINTS_MAX
 from chaos.commands.watching.request import WatchRequest
 from chaos.commands.watching.rules import LocatedRules
 from reports.phrases import shortened
+from reports.rundir import Plan
 
 REMOVAL_S = 30.0
 """An edit that removes an endpoint with a firing alarm waits so long, since a half-saved file can be valid."""
@@ -68,7 +69,7 @@ class Edits:
     def load(self) -> Edition:
         """Read the watch file again. Raises errors for users."""
         wanted = self._read()
-        if self.current.wanted.endpoints and not wanted.endpoints:
+        if self.current.wanted.is_at_endpoints and not wanted.is_at_endpoints:
             raise InputError("it has no 'endpoints'")
         before = _fixed_parts(self.current.wanted)
         for name, value in _fixed_parts(wanted).items():
@@ -83,6 +84,8 @@ class Edits:
         if self._waiting is not None and time.monotonic() >= self._due_s:
             edition, self._waiting = self._waiting, None
             self._enforce(edition, watch)
+        if watch.vantage.is_outdated:
+            self._follow_places(watch)
 
     def _take(self, edition: Edition | Exception, watch: CanaryWatch) -> None:
         self._waiting, self._due_s = None, 0.0
@@ -114,33 +117,48 @@ class Edits:
 
     def _switch_to(self, edition: Edition, watch: CanaryWatch) -> None:
         self.current = edition
-        if edition.wanted.endpoints and isinstance(watch.fleet, LocalFleet):
+        if edition.wanted.is_at_endpoints and isinstance(watch.fleet, LocalFleet):
             watch.fleet.change(edition.wanted.endpoints, edition.writers.orders)
-            watch.canary_run.update_plan(plan_of(edition.wanted.endpoints, edition.wanted.watch_file))
-        self.store_objectives(watch.canary_run)
+            watch.canary_run.update_plan(plan_for(edition.wanted, watch.vantage.place))
         watch.reload(edition.watchlist)
+        self.store_objectives(watch.canary_run, len(watch.board.zones))
 
-    def store_objectives(self, canary_run: CanaryRun) -> None:
+    def _follow_places(self, watch: CanaryWatch) -> None:
+        """Go on with the endpoints that the places probe now."""
+        before = set(watch.board.zones)
+        watch.reload(self.current.watchlist)
+        self.store_objectives(watch.canary_run, len(watch.board.zones))
+        if before != set(watch.board.zones):
+            watch.note(f"the places' endpoints have changed: {_difference(before, set(watch.board.zones), 'endpoint')}")
+
+    def store_objectives(self, canary_run: CanaryRun, endpoints: int = 0) -> None:
+        """``endpoints`` is their number, if there may be more than the file has."""
         # A running account for each of hundreds of URLs would take much memory. Their pages compute their own.
-        are_few = len(self.current.wanted.endpoints) <= ENDPOINTS_MAX
+        are_few = max(endpoints, len(self.current.wanted.endpoints)) <= ENDPOINTS_MAX
         objectives = [objective for objective in DEFAULT if are_few or not objective.by]
         if self._written is not None and self._written.file.objectives:
             objectives = self._written.file.objectives
         canary_run.backlog.write(partial(store_objectives, canary_run.run.path, objectives))
 
     def _edition_of(self, wanted: WatchRequest) -> Edition:
-        watchlist, written = wanted.watchlist, self._written
+        return Edition(wanted, self._writers_of(wanted), self._watchlist_of(wanted, None))
+
+    def _watchlist_of(self, wanted: WatchRequest, names: Sequence[str] | None) -> Watchlist:
+        watchlist, written = wanted.watchlist._replace(expand=partial(self._watchlist_of, wanted)), self._written
         warnings = [*wanted.warnings, *watchlist.warnings]
-        if written is not None:
-            names = [endpoint.az for endpoint in wanted.endpoints or self.watched.endpoints]
-            rules, unknown = written.for_canaries(names, wanted.spec.window)
-            watchlist = watchlist._replace(rules=rules, disabled=written.file.disable, limits_ms=written.file.limits_ms)
-            warnings += unknown
-            built_in = [rule.name for rule in rules_for(names, wanted.spec.threshold, self.watched.each)]
-            for pattern in watchlist.disabled:
-                if not matching(built_in, pattern):
-                    warnings.append(f"'disable' has '{pattern}', but can only turn off {shortened(built_in)}")
-        return Edition(wanted, self._writers_of(wanted), watchlist._replace(warnings=warnings))
+        if written is None:
+            return watchlist._replace(warnings=warnings)
+        if names is None:
+            own = wanted.endpoints if wanted.is_at_endpoints else self.watched.endpoints
+            names = [endpoint.az for endpoint in own]
+        rules, unknown = written.for_canaries(names, wanted.spec.window)
+        built_in = [rule.name for rule in rules_for(names, wanted.spec.threshold, self.watched.each)]
+        for pattern in written.file.disable:
+            if not matching(built_in, pattern):
+                unknown.append(f"'disable' has '{pattern}', but can only turn off {shortened(built_in)}")
+        warnings += unknown if names else ()  # else no place has reported yet
+        limits_ms = written.file.limits_ms
+        return watchlist._replace(rules=rules, disabled=written.file.disable, limits_ms=limits_ms, warnings=warnings)
 
 
 class NotifyEdits:
@@ -203,13 +221,22 @@ def active_faults(targets: Path) -> Sequence[str]:
 
 def _fixed_parts(wanted: WatchRequest) -> dict[str, object]:
     """What a reload cannot change. A DynamoDB endpoint gets a table and may cost money, so the user must be there."""
-    has_databases = bool(wanted.databases) or not wanted.endpoints
+    places = wanted.watchlist.places
+    has_databases = bool(wanted.databases) or not wanted.is_at_endpoints
     return {
         "'window'": wanted.spec.window,
         "'sources'": wanted.sources,
+        "'monitor'": wanted.monitor,
+        "where places report": places and (places.listen, places.tls),
         "DynamoDB endpoints": (has_databases, wanted.databases),
         "how DynamoDB is probed": has_databases and (wanted.spec, wanted.table, wanted.probing),
     }
+
+
+def plan_for(wanted: WatchRequest, place: str) -> Plan:
+    """The part of the run's plan that follows the watch file."""
+    places = [one.name for one in wanted.watchlist.places.expected] if wanted.watchlist.places else []
+    return plan_of(wanted.endpoints, wanted.watch_file, wanted.name, place, places)
 
 
 def _names(wanted: WatchRequest) -> set[str]:

@@ -44,10 +44,10 @@ def serving(meter: Meter, listener: socket.socket | None) -> Iterator[None]:
     if listener is None:
         yield
         return
-    from canaries.metrics.server import PATH, MetricsServer
+    from canaries.metrics.server import PATH, BackgroundServer, metrics_route
 
     host, port = listener.getsockname()[:2]
-    server = MetricsServer(meter, listener)
+    server = BackgroundServer("metrics", [metrics_route(meter, listener)], listener, limit_concurrency=50)
     server.start()
     where = f"[{host}]" if ":" in host else host
     console().print(f"metrics for Prometheus: http://{where}:{port}{PATH}", highlight=False, soft_wrap=True)

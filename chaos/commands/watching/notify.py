@@ -70,14 +70,18 @@ def warn(text: str) -> None:
     console().print(text, style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
-def tell_receivers(file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float) -> Notifier | None:
+def tell_receivers(
+    file: NotifyFile | None, canary_run: CanaryRun, look_back_s: float, place: str = ""
+) -> Notifier | None:
     """Notify the receivers of this run's alarms until it ends, resuming from any earlier run's state."""
     if file is None:
         return None
     if not any(receiver.heartbeat_s for receiver in file.receivers):
         warn("no receiver gets a heartbeat, so a canary crash would go unnoticed: give one 'heartbeat: 1m'")
     store = Store(canary_run.run.canaries / FILE, warn)
-    notifier = Notifier(file, canary_run.watched.label, look_back_s, partial(report, canary_run), store=store)
+    notifier = Notifier(
+        file, canary_run.watched.label, look_back_s, partial(report, canary_run), store=store, place=place
+    )
     for event in notifier.resume(canary_run.remembered("fault", "alarm", "notify")):
         canary_run.restore_clearing(event)
     canary_run.firing.update(notifier.firing)

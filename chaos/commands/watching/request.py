@@ -21,6 +21,7 @@ from canaries.watch.argument import entry_of
 from canaries.watch.endpoint import AlarmSettings, Resolved, WatchedEndpoint
 from canaries.watch.file import KIND, WatchFile, load
 from canaries.watch.maintenance import PlannedPeriod, is_chosen
+from canaries.watch.places import MonitorAccess
 from canaries.watch.registry import AnyEndpoint
 from canaries.watch.resolving import catalog_entry, resolved
 from canaries.watch.source import SecondSource
@@ -61,6 +62,14 @@ class WatchRequest(NamedTuple):
     warnings: Sequence[str] = ()
     watchlist: Watchlist = Watchlist()
     """As far as the watch file says it."""
+    name: str = ""
+    monitor: MonitorAccess = MonitorAccess()
+    is_place: bool = False
+
+    @property
+    def is_at_endpoints(self) -> bool:
+        """Whether they watch anything but a cluster. A web host may be a place with only its log."""
+        return bool(self.endpoints or self.watchlist.places or (self.is_place and self.sources))
 
     @property
     def databases(self) -> list[Endpoint]:
@@ -81,8 +90,13 @@ def wanted_by(
     table: str | None,
     asked: dict[str, Any],
     write_limit: int | None = None,
+    *,
+    is_place: bool = False,
 ) -> WatchRequest:
-    """Merge the watch file with the options, which take precedence. ``arguments`` are those of ``--endpoint``."""
+    """Merge the watch file with the options, which take precedence. ``arguments`` are those of ``--endpoint``.
+
+    A place reports to a monitor, which alone has a status page.
+    """
     if watch_file is None:
         spec = checked(asked, at_endpoints=bool(arguments))
         wanted = WatchRequest(spec, table or TABLE, (), Probing(timed=True, fresh_every=FRESH_EVERY))
@@ -91,7 +105,7 @@ def wanted_by(
     if arguments:
         raise InputError("give --watch or --endpoint, not both", hint="A watch file has its own 'endpoints'.")
     settings = file.model_dump(include={"interval", "window", "timeout"}) | asked
-    spec = checked(settings, at_endpoints=bool(file.endpoints))
+    spec = checked(settings, at_endpoints=bool(file.endpoints or file.places or is_place))
     operations = tuple(op for op in ALL_OPERATIONS if op in file.operations or not file.operations)
     probing = Probing(operations=operations, fresh_every=file.fresh_every, timed=True, excusing=True)
     found, entries = [], []
@@ -100,9 +114,18 @@ def wanted_by(
         found.append(one._replace(endpoint=_timed(one.endpoint, entry, spec)))
         entries.append(catalog_entry(entry, one.endpoint.url, spec.interval, file.alarm))
     maintenance, silences = (_masked(periods, file) for periods in (file.maintenance, file.silences))
-    watchlist = Watchlist(entries, maintenance, silences, file.status_page, warnings=[*_idle_parts(file)])
+    watchlist = Watchlist(
+        entries,
+        maintenance,
+        silences,
+        None if is_place else file.status_page,
+        warnings=[*_idle_parts(file)],
+        alarm=file.alarm,
+        places=file.places,
+        digests=file.digests() if is_place or file.places else {},
+    )
     wanted = WatchRequest(spec, table or file.table, (), probing, file.sources, watch_file, watchlist=watchlist)
-    return wanted.with_endpoints(found)
+    return wanted._replace(name=file.name, monitor=file.monitor, is_place=is_place).with_endpoints(found)
 
 
 def _masked(periods: Sequence[PlannedPeriod], file: WatchFile) -> list[PlannedPeriod]:
@@ -127,11 +150,13 @@ def _idle_parts(file: WatchFile) -> Iterator[str]:
     names = [(entry.called, entry.group) for entry in file.endpoints]
     names += [(source.name, "") for source in file.sources if names]
     for pattern in {pattern: None for period in (*file.maintenance, *file.silences) for pattern in period.endpoints}:
-        if names and not any(is_chosen([pattern], *endpoint) for endpoint in names):
+        if names and not file.places and not any(is_chosen([pattern], *endpoint) for endpoint in names):
             yield f"maintenance or a silence is planned for '{pattern}', which is no endpoint, group or source"
-    if not file.endpoints and file.alarm != AlarmSettings():
+    if not (file.endpoints or file.places) and file.alarm != AlarmSettings():
         yield "'alarm' is for endpoints: the alarms of a cluster's zones go by windows"
-    if file.status_page and not any(entry.public for entry in file.endpoints):
+    reported = file.places.endpoints if file.places else []
+    has_public = any(entry.public for entry in file.endpoints) or any(entry.public for entry in reported)
+    if file.status_page and not has_public:
         yield "the status page is empty: give endpoints a 'title' and 'public: true'"
 
 

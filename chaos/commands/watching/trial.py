@@ -26,6 +26,7 @@ from canaries.sources.opening import opened
 from canaries.watch.source import SecondSource
 from chaos.commands.watching.edits import Edition
 from chaos.commands.watching.notify import try_receivers, warn
+from chaos.commands.watching.places import Role, try_link
 from reports.phrases import listed
 
 TestOption = Annotated[
@@ -34,10 +35,16 @@ TestOption = Annotated[
 ]
 MARKS: Final = {"ok": "ok", "failed": "FAILED", "skipped": "skipped"}
 Row = dict[str, Any]
+ALONE: Final = Role()
 
 
 def try_everything(
-    notify: str | None, monitor: tuple[Edition, MonitorTarget] | None, *, may_write: bool, as_json: bool
+    notify: str | None,
+    monitor: tuple[Edition, MonitorTarget] | None,
+    role: Role = ALONE,
+    *,
+    may_write: bool,
+    as_json: bool,
 ) -> int:
     """Try the endpoints of a ``monitor``, if any, and the receivers. Prints the results, and returns the exit code."""
     if notify is None and monitor is None:
@@ -46,7 +53,7 @@ def try_everything(
     result: dict[str, Any] = {"schema": 1}
     warnings = file.warnings() if file else ["no receiver is named with --notify, so nobody would be paged"]
     if monitor is not None:
-        routing = _routing_of(file, *monitor) if file else None
+        routing = _routing_of(file, *monitor) if file and monitor[0].wanted.endpoints else None
         warnings += [*monitor[0].watchlist.warnings, *(routing.warnings() if routing else ())]
         result |= {"endpoints": [], "warnings": warnings}
         for row in _endpoint_rows(*monitor, routing, may_write=may_write):
@@ -56,10 +63,14 @@ def try_everything(
                 print(_endpoint_line(row, has_receivers=file is not None), flush=True)
         ruled = {rule.selection.source for rule in monitor[0].watchlist.rules if rule.selection}
         for source in monitor[0].wanted.sources:
-            row = _source_row(source, source.alarms or source.name in ruled)
+            row = _source_row(source, source.alarms or source.name in ruled or role.link is not None)
             result.setdefault("sources", []).append(row)
             if not as_json:
                 print(_source_line(row), flush=True)
+    if role.link is not None:
+        row = result["monitor"] = try_link(role.place, role.link)
+        if not as_json:
+            print(f"{MARKS[row['result']]:<8}monitor: {row['why']}", flush=True)
     result["receivers"] = try_receivers(file, secrets) if file and secrets else []
     if as_json:
         print(json.dumps(result))
@@ -68,7 +79,8 @@ def try_everything(
             print(_receiver_line(row), flush=True)
     for text in warnings:
         warn(f"warning: {text}")
-    has_failed = any(row["result"] == "failed" for row in [*result.get("endpoints", ()), *result.get("sources", ())])
+    rows = [*result.get("endpoints", ()), *result.get("sources", ()), *filter(None, [result.get("monitor")])]
+    has_failed = any(row["result"] == "failed" for row in rows)
     has_failed |= not all(row["ok"] for row in result["receivers"])
     return int(ExitCode.FAILED if has_failed else ExitCode.PASSED)
 
@@ -97,6 +109,8 @@ def _routing_of(file: NotifyFile, edition: Edition, watched: MonitorTarget) -> R
 
 
 def _source_row(source: SecondSource, is_judged: bool) -> Row:
+    if source.from_places:
+        return {"name": source.name, "result": "skipped", "why": "the places read it", "alarms": is_judged}
     try:
         with closing(opened(source)) as reader:
             result, why = "ok", reader.trial()

@@ -89,7 +89,6 @@ class Monitor:
             "time": SimpleNamespace(time=lambda: self.now, strftime=str),
         }
         self._open.enter_context(patch.multiple("canaries.monitor.loop", **clocks))
-        self._open.enter_context(patch("canaries.history.overview.opened", lambda source, *_: source.name))
         self._open.enter_context(patch("canaries.sources.feed.Readers", lambda _: self.sources))
         if rules:
             (self.home / "rules.yaml").write_text(json.dumps({"version": 1, **rules}))

@@ -21,7 +21,7 @@ from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
 from canaries.metrics.meter import OTHERS, PLACES_MAX, AlarmSeen, Meter
-from canaries.metrics.server import MetricsServer, names_loopback
+from canaries.metrics.server import BackgroundServer, metrics_route, names_loopback
 from chaos.commands.watching.dashboard import bound
 from chaos.commands.watching.metrics import listening
 from reports.rundir import Probe
@@ -161,7 +161,7 @@ def test_canaries_answer_on_loopback_until_they_end() -> None:
     host, port = listener.getsockname()
     assert host == "127.0.0.1"
     meter = Meter("a", "b")
-    server = MetricsServer(meter, listener)
+    server = BackgroundServer("metrics", [metrics_route(meter, listener)], listener)
     server.start()
     url = f"http://127.0.0.1:{port}/metrics"
     try:

@@ -19,7 +19,7 @@ from canaries.dynamodb.plan import OPERATIONS
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard
 from canaries.metrics.meter import AlarmSeen, Meter
-from canaries.metrics.server import MetricsServer
+from canaries.metrics.server import BackgroundServer, metrics_route
 from canaries.rules.budget import ErrorBudget
 from chaos.commands.watching.dashboard import bound
 from reports.rundir import Probe
@@ -73,7 +73,8 @@ class MonitorTarget:
     def __init__(self) -> None:
         self.meter = Meter("ab", "ab")
         self.meter.budgets = [BUDGET]
-        self.server = MetricsServer(self.meter, listener := bound(0))
+        listener = bound(0)
+        self.server = BackgroundServer("metrics", [metrics_route(self.meter, listener)], listener)
         self.address = f"127.0.0.1:{listener.getsockname()[1]}"
         self.server.start()
 

@@ -1,0 +1,210 @@
+"""The monitor's side of its places: turns their reports into probes, conditions and alarms."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from canaries.config import CANARY
+from canaries.history.places import Places, PlaceState
+from canaries.history.timekeeper import INTERVALS_MAX
+from canaries.places.alarms import Complaint, complaints_of
+from canaries.places.inbox import Arrival
+from canaries.places.report import Description, Reading, Slice
+from canaries.places.roll import Findings, Place, merged
+from canaries.places.voting import Voting
+from reports.phrases import counted, shortened
+from reports.rundir.probes import Probe
+
+GATHERING_S: Final = 8.0
+"""After a time without any place, the others have so long to follow the first. Alone, it would decide for all."""
+DELAY_S: Final = 3.0
+"""How long a result may take from its place to the monitor."""
+BEHIND_MAX_S: Final = 300.0
+"""The history does not wait longer for a place's slices."""
+
+
+class Collector:
+    """Follows the reports of the expected places. Pure; times are on the monitor's boot clock.
+
+    ``known`` is what places have probed before a restart.
+    """
+
+    def __init__(self, known: dict[str, list[Description]]) -> None:
+        self.places: dict[str, Place] = {}
+        self.descriptions: dict[str, Description] = {}
+        """Of all places' endpoints."""
+        self.events: list[dict[str, Any]] = []
+        """Like those of canaries, until the reader removes them."""
+        self.sources: set[str] = set()
+        """The names under which places have sent counts."""
+        self.findings = Findings()
+        self.on_described: Callable[[str, Sequence[Description]], object] = lambda place, descriptions: None
+        self.on_late: Callable[[float, float], object] = lambda begin_s, end_s: None
+        self._known = known
+        self._voting = Voting()
+        self._differing: dict[str, list[str]] = {}
+        self._gathering_until_s: float | None = math.inf
+        self._voters: dict[str, set[str]] = {}
+
+    @property
+    def agree(self) -> int | None:
+        return self._voting.agree
+
+    def expect(self, names: Sequence[str], agree: int | None, now_s: float) -> None:
+        """Go on with these places."""
+        for name in names:
+            if name not in self.places:
+                described = {one.entry.name: one for one in self._known.pop(name, ())}
+                self.places[name] = Place(name, now_s, described)
+        self.places = {name: self.places[name] for name in sorted(names)}
+        self._voting.agree = agree
+        self._merge()
+
+    def _merge(self) -> None:
+        descriptions, self._differing = merged(self.places.values())
+        if descriptions != self.descriptions:
+            self.descriptions = descriptions
+        self._voting.keep_only({name: place.descriptions for name, place in self.places.items()})
+
+    def take(self, arrivals: Sequence[Arrival], now_s: float) -> list[Probe]:
+        """The agreed probes that follow from some reports."""
+        arrivals = [arrival for arrival in arrivals if arrival.report.place in self.places]
+        for arrival in arrivals:
+            self._take_state(self.places[arrival.report.place], arrival)
+        if any(arrival.report.descriptions is not None for arrival in arrivals):
+            self._merge()
+        was_gathering = self._gathering_until_s is not None
+        self._count_present(now_s)
+        is_deciding = self._gathering_until_s is None
+
+        probes: list[Probe | None] = []
+        results = sorted(self._results(arrivals, now_s), key=lambda result: result[1].boot + result[1].ms / 1000)
+        for place, probe, expires_s in results:
+            self._voting.cast(place, probe, expires_s)
+            if is_deciding and not was_gathering:
+                probes.append(self._decide(place, probe, now_s))
+        if is_deciding and was_gathering:
+            probes += [self._decide(place, vote.probe, now_s) for place, vote in list(self._voting.votes(now_s))]
+        return [probe for probe in probes if probe is not None]
+
+    def _take_state(self, place: Place, arrival: Arrival) -> None:
+        report = arrival.report
+        if not place.is_present(arrival.at_s):
+            place.present_since_s = None
+        if report.descriptions is not None:
+            place.present_since_s = arrival.at_s if place.present_since_s is None else place.present_since_s
+            descriptions = {one.entry.name: one for one in report.descriptions}
+            if descriptions != place.descriptions:
+                place.descriptions = descriptions
+                self.on_described(place.name, report.descriptions)
+        place.heard_s, place.alarms, place.waiting = arrival.at_s, report.alarms, report.waiting
+        place.clock_ahead_s = report.wall - arrival.wall
+        place.conditions = {(one.endpoint, one.kind): one.why for one in report.conditions}
+        for loss in arrival.losses:
+            self.events += self.findings.late(place, loss)
+        self.events += [{"event": "undecided", "az": CANARY, "endpoint": name} for name in report.undecided]
+        for record in report.records:
+            end_s = record.at_s + arrival.offset_s
+            if isinstance(record.content, Reading):
+                self.sources.add(record.content.source)
+            elif isinstance(record.content, Slice):
+                place.sliced_s = max(place.sliced_s, min(end_s, arrival.at_s))
+                if end_s - record.content.length_s < (place.present_since_s or math.inf):
+                    self.on_late(end_s - record.content.length_s, end_s)
+
+    def _count_present(self, now_s: float) -> None:
+        present = self._voting.present = {name for name, place in self.places.items() if place.is_present(now_s)}
+        if not present:
+            self._gathering_until_s = math.inf
+        elif self._gathering_until_s is not None:
+            self._gathering_until_s = min(self._gathering_until_s, now_s + GATHERING_S)
+            if present == self.places.keys() or now_s >= self._gathering_until_s:
+                self._gathering_until_s = None
+
+    def _results(self, arrivals: Sequence[Arrival], now_s: float) -> Iterator[tuple[str, Probe, float]]:
+        """Yield each fresh result on the monitor's clock, with its place and the time until which it is a vote."""
+        for arrival in arrivals:
+            report = arrival.report
+            descriptions, news = self.places[report.place].descriptions, {probe.boot for probe in report.results}
+            for probe in (*(probe for probe in report.latest if probe.boot not in news), *report.results):
+                if description := descriptions.get(probe.endpoint_az):
+                    sent_s = min(probe.boot + arrival.offset_s, now_s)
+                    fresh_s = INTERVALS_MAX * description.entry.interval_s + description.endpoint.limit_s + DELAY_S
+                    url = self.descriptions[probe.endpoint_az].endpoint.url
+                    if sent_s + fresh_s > now_s:
+                        yield report.place, replace(probe, boot=sent_s, az=CANARY, endpoint=url), sent_s + fresh_s
+
+    def _decide(self, place: str, probe: Probe, now_s: float) -> Probe | None:
+        description = self.descriptions[probe.endpoint_az]
+        # The window of an older result has been judged.
+        at_s = max(probe.boot, now_s - description.endpoint.limit_s - DELAY_S)
+        return self._voting.decide(place, probe, at_s, description.entry.interval_s, now_s)
+
+    def review(self, quiet: Collection[str], now_s: float) -> tuple[dict[str, Complaint], dict[str, dict[str, str]]]:
+        """What is wrong with the places, by alarm; and each place's errors, by endpoint."""
+        is_settled = self._gathering_until_s is None
+        self.events += self.findings.changes(self.places, now_s, may_clear=is_settled)
+        self._voters = defaultdict(set)
+        failing: dict[str, dict[str, str]] = defaultdict(dict)
+        disputed: dict[str, dict[str, str]] = defaultdict(dict)
+        for name, vote in self._voting.votes(now_s):
+            endpoint, error = vote.probe.endpoint_az, vote.probe.error or "an error"
+            self._voters[name].add(endpoint)
+            if not vote.probe.good:
+                failing[name][endpoint] = error
+            if vote.is_disputed and endpoint not in quiet:
+                disputed[name][endpoint] = error
+        complaints: dict[str, Complaint] = {}
+        for name, place in self.places.items():
+            own = disputed.get(name, {})
+            allies = [other for other, errors in failing.items() if not errors.keys().isdisjoint(own)]
+            complaints |= complaints_of(place, own, allies, now_s)
+        return complaints, failing
+
+    def state(self, failing: dict[str, dict[str, str]], booted: float, now_s: float) -> Places:
+        """What the dashboard shows, after a :meth:`review`."""
+        states = []
+        for name, place in self.places.items():
+            is_reporting, voted = place.is_present(now_s), self._voters.get(name, ())
+            states.append(
+                PlaceState(
+                    name=name,
+                    is_reporting=is_reporting,
+                    heard=None if is_reporting or place.heard_s is None else round(booted + place.heard_s),
+                    failing={endpoint: error[:200] for endpoint, error in sorted(failing.get(name, {}).items())},
+                    absent=tuple(endpoint for endpoint in self.descriptions if endpoint not in voted),
+                    digest=place.digest,
+                    differing=tuple(self._differing.get(name, ())),
+                    clock_ahead_s=int(round(place.clock_ahead_s, -1)),
+                    waiting=place.waiting,
+                )
+            )
+        return Places(places=tuple(states), agree=self.agree)
+
+    def abandoned(self, silent_s: float, now_s: float) -> list[str]:
+        """The endpoints all of whose places have been silent for so long."""
+        heard = [place.descriptions for place in self.places.values() if place.silent_s(now_s) < silent_s]
+        if len(heard) == len(self.places):
+            return []
+        return [name for name in self.descriptions if not any(name in described for described in heard)]
+
+    def known_until_s(self, now_s: float) -> float:
+        """The time up to which all places that report have delivered their slices."""
+        ends_s = [place.sliced_s for place in self.places.values() if place.is_present(now_s) or place.heard_s is None]
+        present_s = [place.sliced_s for place in self.places.values() if place.is_present(now_s)]
+        slowest_s = min(ends_s if self._gathering_until_s is not None else present_s, default=now_s)
+        return max(slowest_s, now_s - BEHIND_MAX_S)
+
+    def witnesses(self, endpoint: str, now_s: float) -> str:
+        """Which places say that an endpoint is down, for its page."""
+        voters, failing = self._voting.tally(endpoint, now_s)
+        if len(voters) == 1:
+            return f"{next(iter(voters))} is the only place with a result"
+        if not failing:
+            return ""
+        return f"it fails from {shortened(sorted(failing), 10)}, of {counted(len(voters), 'place')}"

@@ -1,0 +1,82 @@
+"""The settings of a run's alarms and their changes, as its events record them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from reports.rundir import Event
+
+REGIONAL = "cfa-availability"
+NEEDED, OF = 2, 3
+READ_S = 1.0
+"""Maximum delay before the alarm evaluator reads a probe."""
+
+
+class RecordedRule(NamedTuple):
+    """The settings by which a run's alarms were evaluated, as its events record them. Times are on the boot clock."""
+
+    begin_boot: float
+    window_s: float
+    grace_s: float
+    threshold: float
+    zones: tuple[str, ...]
+    prefix: str
+    """Name prefix of zone and endpoint alarms."""
+    outage_s: float
+
+    @classmethod
+    def of(cls, begin: Event) -> RecordedRule:
+        return cls(
+            begin_boot=float(begin["begin_boot"]),
+            window_s=float(begin["window_s"]),
+            grace_s=float(begin["grace_s"]),
+            threshold=float(begin["threshold"]),
+            zones=tuple(map(str, begin["zones"])),
+            prefix=f"cfa-{begin.get('each', 'zone')}-",
+            outage_s=float(begin.get("outage_s", math.inf)),
+        )
+
+    @property
+    def names(self) -> list[str]:
+        """Of the alarms."""
+        return [REGIONAL, *(self.prefix + zone for zone in self.zones)]
+
+    def window_at(self, boot: float) -> int:
+        return math.floor((boot - self.begin_boot) / self.window_s)
+
+    def window_ending(self, end_boot: float) -> int:
+        return round((end_boot - self.begin_boot) / self.window_s) - 1
+
+    def end_of(self, window: int) -> float:
+        return self.begin_boot + (window + 1) * self.window_s
+
+    def judged_by(self, boot: float) -> int:
+        """How many windows were over, with their grace, and had been looked at."""
+        return max(0, self.window_at(boot - READ_S - self.grace_s))
+
+
+class DueChange(NamedTuple):
+    """An alarm's firing or clearing at the end of window number ``window``, or before that if it fired ``early``."""
+
+    name: str
+    state: str
+    window: int
+    early: bool = False
+    boot: float = 0.0
+
+
+def changes_in(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
+    """The recorded changes, each with its window."""
+    changes: list[DueChange] = []
+    for event in events:
+        name = str(event["name"])
+        moment = float(event.get("window_end_boot", event["boot"] - rule.grace_s))
+        window = rule.window_ending(moment)
+        early = event["state"] == "fired" and "why" in event and not event.get("shares")
+        if early:  # it belongs to the first window that had not been judged yet
+            after_earlier = [change.window + 1 for change in changes if change.name == name]
+            window = max([rule.judged_by(moment), *after_earlier])
+        changes.append(DueChange(name, str(event["state"]), window, early, moment))
+    return changes

@@ -3,7 +3,8 @@
 Such requests give availability and latency. Only the writes that the locustfile declares are judged.
 
 Locust reports a request only when it ends, so its two HTTP clients and boto3 are wrapped to see those that hang.
-What a request's context has under ``evidence`` is stored with it, as JSON.
+What a request's context has under ``evidence`` is stored with it, as JSON. On our database, its ``table`` says whose
+alarm the request counts for.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import re
 import socket
 import sys
 from collections.abc import Callable
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +29,7 @@ from locust.contrib.fasthttp import FastHttpSession
 from loadgen.journey.locust_writes import DeclaredWrites, is_reading
 from loadgen.ports import confine
 from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
+from reports.rundir import locust
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import REQUEST
 
@@ -41,6 +44,7 @@ class LocustRecorder:
         self._recorder = Recorder(orders, "locust")
         self._timeout_ns = orders.timeout_s * 1e9
         self._late_is_failed = orders.late_is_failed
+        self._is_on_our_database = orders.table == locust.TABLE
         self._pending: dict[object, tuple[str, int]] = {}
         """The name and the start of each request in progress."""
 
@@ -51,9 +55,10 @@ class LocustRecorder:
             error = in_words(details["exception"])
         elif self._late_is_failed and took_ns > self._timeout_ns:
             error = f"{UNANSWERED} within {self._timeout_ns / 1e9:g} s"
-        evidence = (details.get("context") or {}).get("evidence")
+        context = details.get("context") or {}
+        evidence = context.get("evidence")
         value = None if evidence is None else json.dumps(evidence, default=str)
-        self._write(f"{request_type} {name}", boot_ns() - took_ns, error, value)
+        self._write(f"{request_type} {name}", boot_ns() - took_ns, error, value, context.get("table"), _status(details))
 
     def tracking(self, send: Callable[..., Any], name_of: Callable[..., str]) -> Callable[..., Any]:
         """Wrap the method with which a client sends, to track pending requests, so that hanging ones are recorded."""
@@ -90,9 +95,23 @@ class LocustRecorder:
         limit_ns = boot_ns() - self._timeout_ns
         return [token for token, (_, due_ns) in self._pending.items() if due_ns < limit_ns]
 
-    def _write(self, name: str, due_ns: int, error: str | None, value: str | None = None) -> None:
-        number = self._recorder.invoke(OUTSIDE, REQUEST, name[:NAME_CHARACTERS], value, due_ns=due_ns)
-        self._recorder.complete(number, "unknown" if error else "ok", error=error)
+    def _write(
+        self, name: str, due_ns: int, error: str | None, value: str | None = None, about: object = None, status: int = 0
+    ) -> None:
+        table = ""
+        if self._is_on_our_database:
+            table = locust.table_for(str(about or "")[:NAME_CHARACTERS])
+            self._recorder.count_status(table, status if error else HTTPStatus.OK.value)
+        number = self._recorder.invoke(OUTSIDE, REQUEST, name[:NAME_CHARACTERS], value, due_ns=due_ns, table=table)
+        self._recorder.complete(number, "unknown" if error else "ok", error=error, status=status)
+
+
+def _status(details: dict[str, Any]) -> int:
+    """The HTTP status of a request that failed with an error of boto3's; 0 for any other."""
+    response = getattr(details.get("exception"), "response", None)
+    if not isinstance(response, dict):
+        return 0
+    return int(response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
 
 
 def _http_name(method: str, url: str, *_: Any, **options: Any) -> str:

@@ -124,27 +124,35 @@ class Recorder:
         *,
         due_ns: int,
         session: int = 0,
+        table: str = "",
     ) -> int:
         """Record the start of an operation in the history and return its ID; call it before sending the request."""
         with self._lock:
             az = self._zone or node.az
             place = {"az": az, "endpoint": node.name}
             number = self._history.invoke(
-                op, self._table, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
+                op, table or self._table, key, value, expect, intended_ns=due_ns, t_ns=None, session=session, **place
             )
             self._open[number] = (az, op, key, due_ns)
             self._windows[az].offered += 1
             self._windows[az].sent += 1
             return number
 
-    def complete(self, number: int, outcome: OutcomeName, value: str | None = None, error: str | None = None) -> None:
+    def complete(
+        self, number: int, outcome: OutcomeName, value: str | None = None, error: str | None = None, status: int = 0
+    ) -> None:
         with self._lock:
             az, op, key, due_ns = self._open.pop(number)
-            self._history.complete(number, outcome, error=error, value=value)
+            self._history.complete(number, outcome, status=status, error=error, value=value)
             took_ns, is_unmet = boot_ns() - due_ns, error == CONDITION_FAILED
             self._windows[az].complete(op, outcome, took_ns, unmet=is_unmet)
             failure = None if outcome == "ok" or is_unmet else error or UNANSWERED
             self._routes[az].complete(key if op == REQUEST else op, took_ns, failure)
+
+    def count_status(self, table: str, status: int) -> None:
+        """Count a request of this zone's driver for the alarms on customers."""
+        with self._lock:
+            self._windows[self._zone].count_status(table, status)
 
     def skip(self, az: str, arrivals: int) -> None:
         """Count scheduled operations that were skipped because no simulated user was free in time."""

@@ -65,6 +65,12 @@ class LoadSecond:
     latency: Counter[int] = field(default_factory=Counter)
     surges: Counter[str] = field(default_factory=Counter)
     """Of ``sent``, those of each surge."""
+    statuses: Counter[tuple[str, int]] = field(default_factory=Counter)
+    """The operations that ended, by table and HTTP status, which is 0 without an answer."""
+
+    def count_status(self, table: str, status: int) -> None:
+        key = (table, status)
+        self.statuses[key] = self.statuses.get(key, 0) + 1
 
     def complete(self, op: str, outcome: OutcomeName, latency_ns: int, *, unmet: bool = False) -> None:
         # With get, since what a Counter does not hold yet costs it a call of Python code, and each second begins anew.
@@ -85,6 +91,7 @@ class LoadSecond:
         self.outcomes.update(other.outcomes)
         self.latency.update(other.latency)
         self.surges.update(other.surges)
+        self.statuses.update(other.statuses)
         for op, counts in other.by_op.items():
             self.by_op.setdefault(op, Counter()).update(counts)
 
@@ -107,7 +114,11 @@ class LoadSecond:
             "latency": sorted(self.latency.items()),
             "by_op": {op: dict(counts) for op, counts in sorted(self.by_op.items())},
             **({"surges": dict(self.surges)} if self.surges else {}),
+            **({"statuses": self._status_rows()} if self.statuses else {}),
         }
+
+    def _status_rows(self) -> list[tuple[str, int, int]]:
+        return [(table, status, count) for (table, status), count in sorted(self.statuses.items())]
 
     def pack(self) -> dict[str, Any]:
         """Serialize the statistics for a worker's message to its master; :meth:`unpack` restores them."""
@@ -120,6 +131,7 @@ class LoadSecond:
             "by_op": {op: dict(counts) for op, counts in self.by_op.items()},
             "latency": list(self.latency.items()),
             "surges": dict(self.surges),
+            "statuses": self._status_rows(),
         }
 
     @classmethod
@@ -133,6 +145,7 @@ class LoadSecond:
             by_op={op: Counter(counts) for op, counts in packed["by_op"].items()},
             latency=Counter(dict(map(tuple, packed["latency"]))),
             surges=Counter(packed["surges"]),
+            statuses=Counter({(table, status): count for table, status, count in packed["statuses"]}),
         )
 
 

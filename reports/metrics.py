@@ -164,7 +164,7 @@ def summarise(operations: Sequence[Operation], skipped: int) -> LoadSummary:
         p50_ms=_rounded(percentile(latencies, 0.5)),
         p99_ms=_rounded(percentile(latencies, 0.99)),
         max_ms=_rounded(max(latencies, default=None)),
-        of_locustfile=sum(1 for operation in operations if operation.table == locust.TABLE),
+        of_locustfile=sum(1 for operation in operations if locust.is_its_table(operation.table)),
     )
 
 

@@ -66,7 +66,7 @@ LOOK_S = 0.1
 USERS_MAX = 500
 """Each user takes two threads of one process."""
 NOTHING_READ = {"keys": 0, "answered": 0}
-DETAILS = ("boot", "by_op", "latency", "routes")
+DETAILS = ("boot", "by_op", "latency", "routes", "statuses")
 """The fields of the statistics that stay out of the timeline."""
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 

@@ -32,6 +32,8 @@ READY_LIMIT_S = 90.0
 STOP_LIMIT_S = 20.0
 SWEEP_USERS = 48
 TAIL_S = 0.25
+DETAILS = ("boot", "by_op", "latency", "statuses")
+"""What the timeline leaves out of a line of statistics."""
 
 Line = dict[str, Any]
 
@@ -187,5 +189,5 @@ class Traffic:
     def _read(self) -> None:
         for az, line in self._fleet.seconds():
             self.lines[az].append(line)
-            fields = {key: value for key, value in line.items() if key not in ("boot", "by_op", "latency")}
+            fields = {key: value for key, value in line.items() if key not in DETAILS}
             self.emit("load", az=az, **fields)

@@ -131,3 +131,4 @@ class LoadExchange(Exchange):
         self.latency_ns = done_ns - self._intended_ns
         self.is_over = True
         recorder.window.complete(self.operation.op, outcome.outcome, self.latency_ns, unmet=outcome.unmet)
+        recorder.window.count_status(self.operation.table, outcome.status)

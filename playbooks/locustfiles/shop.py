@@ -181,6 +181,11 @@ class ShopUser(User):
     def table(self, name: str) -> str:
         return f"{self.environment.parsed_options.table_prefix}-{name}"
 
+    def table_in(self, parameters: Json) -> str:
+        """The table whose alarm a call counts for, without the prefix. A checkout's transaction counts as an order."""
+        tables = [parameters["TableName"]] if "TableName" in parameters else parameters.get("RequestItems", ["orders"])
+        return str(next(iter(tables))).removeprefix(self.table(""))
+
     def call(self, name: str, operation: str, evidence: Json | None = None, **parameters: Any) -> Json | None:
         """Call DynamoDB, and count the call with its retries under the task's ``name``. None unless it succeeded."""
         began = time.perf_counter()
@@ -195,7 +200,7 @@ class ShopUser(User):
                 failure = error
         except BotoCoreError as error:
             failure = error
-        context = {}
+        context: Json = {"table": self.table_in(parameters)}
         if evidence is not None:
             attempts = metadata.get("RetryAttempts", ATTEMPTS - 1) + 1
             context["evidence"] = {**evidence, "confirmed": answer is not None, "attempts": attempts}

@@ -60,7 +60,7 @@ def impact(
         if operation.answered_ns - start_ns < since_s * 1e9:
             continue
         table, keys = operation.table, keys_of(operation)
-        if table == locust.TABLE:  # its keys are the names of tasks, which Locust's own statistics have
+        if locust.is_its_table(table):  # its keys are the names of tasks, which Locust's own statistics have
             keys = set()
         due_s, failed, slow = (operation.intended_ns - start_ns) / 1e9, not is_good(operation), is_slow(operation)
         partitions = {name for key in keys if (name := partition_of(table, key, due_s)) is not None}

@@ -5,7 +5,21 @@ from __future__ import annotations
 import msgspec
 
 TABLE = "(locust)"
-"""The ``table`` of that locustfile's requests in a history, which does not know what they are about."""
+"""The ``table`` of that locustfile's requests in a history. The table that a request names comes after it."""
+
+
+def table_for(named: str) -> str:
+    """The ``table`` in a history for a request that names this one, or none."""
+    return f"{TABLE} {named}".rstrip()
+
+
+def is_its_table(table: str) -> bool:
+    return table.startswith(TABLE)
+
+
+def named_in(table: str) -> str:
+    """The table that an operation of a history is about; empty if a locustfile has not said."""
+    return table.removeprefix(TABLE).lstrip()
 
 
 class TaskStatistics(msgspec.Struct, frozen=True, kw_only=True):

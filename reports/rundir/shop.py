@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import msgspec
 
 from reports.rundir.history import Operation
-from reports.rundir.locust import TABLE
+from reports.rundir.locust import is_its_table
 
 ORDERS = "shop_orders"
 """The name of the check that holds the orders against the checkouts."""
@@ -54,5 +54,5 @@ class ShopTables(msgspec.Struct, frozen=True, kw_only=True):
 
 def checkouts_in(operations: Iterable[Operation]) -> list[tuple[Operation, Checkout]]:
     """Raises :class:`msgspec.ValidationError` for evidence that is not a checkout's."""
-    requests = [operation for operation in operations if operation.table == TABLE]
+    requests = [operation for operation in operations if is_its_table(operation.table)]
     return [(request, msgspec.json.decode(request.value, type=Checkout)) for request in requests if request.value]

@@ -23,7 +23,7 @@ from cluster.api import OPERATIONS
 from cluster.gameday.checks.indexes import ADDED_NOTE
 from cluster.gameday.sending import perform
 from cluster.gameday.simulated.clock import HostClock
-from cluster.gameday.traffic import Line
+from cluster.gameday.traffic import DETAILS, Line
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 from cluster.sim.loop import finish
 from cluster.sim.simulation import Simulation
@@ -208,7 +208,7 @@ class SimTraffic:
                 file.write(_to_json(line) + b"\n")
                 file.flush()
                 self.lines[zone.az].append(line)
-                shown = {key: value for key, value in line.items() if key not in ("boot", "by_op", "latency")}
+                shown = {key: value for key, value in line.items() if key not in DETAILS}
                 self._emit("load", az=zone.az, **shown)
                 second += 1
 

@@ -14,6 +14,7 @@ import msgspec
 
 from chaos.engine.load_window import LoadWindow
 from loadgen import recorder
+from reports.rundir import locust
 from reports.rundir.history import read_history
 
 LOCUSTFILE = """
@@ -52,3 +53,42 @@ def test_requests_that_hang_count_while_others_are_answered(tmp_path: Path, site
     assert failed == ["GET /fast", "GET /late", "GET spawned"]
     lines = (tmp_path / "load" / "own.jsonl").read_text().splitlines()
     assert LoadWindow([*map(json.loads, lines)]).overdue == 2
+
+
+BY_TABLE = """
+import os, signal, gevent
+from botocore.exceptions import ClientError
+from locust import User, task
+
+class Shopper(User):
+    @task
+    def report(self):
+        def refusal(status):
+            return ClientError({"ResponseMetadata": {"HTTPStatusCode": status}}, "GetItem")
+
+        for table, error in ("carts", None), ("carts", refusal(400)), ("orders", refusal(500)), (None, OSError()):
+            self.environment.events.request.fire(
+                request_type="get", name="n", response_time=1, response_length=0, exception=error,
+                context={"table": table},
+            )
+        while not os.path.exists("load/own.jsonl") or not os.path.getsize("load/own.jsonl"):
+            gevent.sleep(0.05)
+        os.kill(os.getpid(), signal.SIGTERM)
+        gevent.sleep(50)
+"""
+
+
+def test_on_our_database_requests_count_by_table_and_status(tmp_path: Path) -> None:
+    (tmp_path / "load").mkdir()
+    (tmp_path / "shop.py").write_text(BY_TABLE)
+    orders = recorder.Orders(run=str(tmp_path), nodes=[], table=locust.TABLE)
+    (tmp_path / "orders").write_bytes(msgspec.json.encode(orders))
+    files = f"shop.py,{Path(recorder.__file__).with_name('locust_recorder.py')}"
+    environment = {**os.environ, recorder.ORDERS_VARIABLE: str(tmp_path / "orders")}
+    command = [sys.executable, "-m", "locust", "-f", files, "--headless", "--exit-code-on-error", "0"]
+    subprocess.run(command, env=environment, cwd=tmp_path, check=True, timeout=50)
+    lines = map(json.loads, (tmp_path / "load" / "own.jsonl").read_text().splitlines())
+    counted = [(locust.named_in(table), status) for line in lines for table, status, _ in line.get("statuses", ())]
+    assert counted == [("", 0), ("carts", 200), ("carts", 400), ("orders", 500)]
+    failed = [(locust.named_in(it.table), it.status) for it in read_history(tmp_path / "history")[0] if it.error]
+    assert sorted(failed) == [("", 0), ("carts", 400), ("orders", 500)]

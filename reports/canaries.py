@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from reports.alerts.selector import is_of_canaries
+from reports.customers import SILENT, is_of_customers, lack_of_requests
 from reports.metrics import percentile
 from reports.pressure import HostPressure, Period
 from reports.rundir import (
@@ -134,6 +135,8 @@ def grade(
 
 def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], events: Sequence[Event]) -> str:
     """Explain why an alarm was unable to fire for some or all of the run, such as missing probes; else empty."""
+    if is_of_customers(name):
+        return _blind_to_customers(name, alarms, events)
     zone = name.removeprefix(ZONAL)
     if name != REGIONAL and zone == name:
         return "there is no such alarm"
@@ -156,6 +159,19 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
     return ""
 
 
+def _blind_to_customers(name: str, alarms: Sequence[AlarmRecord], events: Sequence[Event]) -> str:
+    """The same for an alarm on the load's requests."""
+    of_canaries = [event for event in events if event.get("event") == "canaries"]
+    if not any(source["has_alarms"] for event in of_canaries for source in event.get("sources", ())):
+        return "the load's alarms were never started"
+    if failure := next((alarm for alarm in alarms if alarm.name == SILENT), None):
+        return f"{failure.name} fired at {failure.fired_s:.1f} s, so this alarm may have missed something"
+    seen = of_canaries[-1].get("customers")
+    if seen is None:
+        return "what the load's alarms have seen is not on record"
+    return lack_of_requests(name, seen["windows"], WINDOWS_NEEDED)
+
+
 def _share(name: str, window: Event) -> float | None:
     """The availability that an alarm watches, from a ``window`` event."""
     share: float | None = window["region"] if name == REGIONAL else window["zones"].get(name.removeprefix(ZONAL))
@@ -164,6 +180,8 @@ def _share(name: str, window: Event) -> float | None:
 
 def _bad_windows(name: str, events: Sequence[Event]) -> Iterator[Period]:
     """Yield the periods in which the availability that an alarm watches was below its threshold."""
+    if is_of_customers(name):  # its windows are not on record, so a busy host excuses nothing
+        return
     begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), {})
     for window in (event for event in events if event.get("event") == "window"):
         if (share := _share(name, window)) is not None and share < begin.get("threshold", 0):

@@ -15,9 +15,12 @@ from canaries.alarms.availability import Window
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import ZONE
 from canaries.alarms.events import alarm_of, event_of
-from canaries.alarms.watchdog import Watchdog, silence_limit_s
+from canaries.alarms.sources import WatchedSource
+from canaries.alarms.watchdog import SILENCE_MIN_S, Watchdog, silence_limit_s
 from canaries.fleet import CanaryFailed, CanaryFleet
+from chaos.engine.customers import Customers
 from loadgen.fleet import Launcher
+from reports.customers import SOURCE
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 
@@ -39,6 +42,7 @@ class RealCanaries:
         self.plant = plant
         self.stopping = False
         self.failure: str | None = None
+        self.customers = Customers(emit)
         self._fleet = fleet
         self._board: AlarmBoard | None = None
         self._closing = threading.Event()
@@ -60,8 +64,9 @@ class RealCanaries:
         """Start evaluating alarms on the canaries' probes. Probes from the warm-up raise no alarm."""
         zones = sorted({endpoint.az for endpoint in self._fleet.endpoints})
         self._board = open_board(
-            self.spec, self._fleet.zones, zones, boot_s(), self._fleet.grace_s, self.emit, self.plant
-        )
+            self.spec, self._fleet.zones, zones, boot_s(), self._fleet.grace_s, self.emit, self.plant,
+            has_load=self.customers.has_load,
+        )  # fmt: skip
         self._attend()
 
     def died(self) -> str | None:
@@ -80,7 +85,7 @@ class RealCanaries:
             return []
         self.stopping = True
         self._close()
-        self.emit("canaries", state="end")
+        self.emit("canaries", state="end", **self.customers.described())
         problems = self._fleet.stop()
         self._fleet.probes()  # their last lines report their CPU time
         for az, line in sorted(self._fleet.finished.items()):
@@ -121,6 +126,7 @@ class RealCanaries:
             board.take(probe)
         for change in board.tick(now_s):
             self.emit("alarm", **alarm_of(change, self.spec.threshold))
+        self.customers.look(board, now_s)
 
 
 def open_board(
@@ -131,13 +137,19 @@ def open_board(
     grace_s: float,
     emit: Emit,
     plant: ModuleType | None,
+    *,
+    has_load: bool,
 ) -> AlarmBoard:
-    """Create the board that evaluates a game day's alarms, and log its settings and windows to the timeline."""
+    """Create the board that evaluates a game day's alarms, and log its settings and windows to the timeline.
+
+    ``has_load``: whether it will be given the load's requests.
+    """
 
     def record(window: Window) -> None:
         emit("window", **event_of(window, zones))
 
-    watchdog = Watchdog(canaries, dict.fromkeys(zones, silence_limit_s(spec.interval, grace_s)), each=ZONE)
+    limits_s = dict.fromkeys(zones, silence_limit_s(spec.interval, grace_s))
+    watchdog = Watchdog(canaries, limits_s, each=ZONE, sources={SOURCE: SILENCE_MIN_S} if spec.customers else {})
     board = AlarmBoard(
         zones,
         begin_s,
@@ -146,6 +158,7 @@ def open_board(
         threshold=spec.threshold,
         watchdog=watchdog,
         judged=record,
+        sources=[WatchedSource(SOURCE, has_alarms=spec.customers)] if has_load else [],
     )
     if plant is not None and hasattr(plant, "install_board"):
         plant.install_board(board)

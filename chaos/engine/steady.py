@@ -11,6 +11,7 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import Clock, Parts
 from chaos.playbook.model import Playbook
 from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolerance, holds
+from reports.customers import is_of_customers
 from reports.rundir.events import Emit
 
 WINDOW_S = 4.0
@@ -80,7 +81,8 @@ class Monitor:
             return self._compare(probe.query, probe.wants(), seconds)
         on = self.is_firing(str(probe.alarm))
         if on is None:
-            return ProbeReading(False, "unknown (Prometheus cannot be read)", no_data=True)
+            why = "it has no requests to judge" if is_of_customers(str(probe.alarm)) else "Prometheus cannot be read"
+            return ProbeReading(False, f"unknown ({why})", no_data=True)
         return ProbeReading(not on, "on" if on else "off")
 
     def _compare(self, query: Query, tolerance: str, seconds: float = WINDOW_S) -> ProbeReading:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 from blackstart.system import System
 from chaos.actions import Planned
 from reports.alerts.selector import is_of_canaries
+from reports.customers import is_of_customers
 from reports.rundir.events import Emit
 
 if TYPE_CHECKING:
@@ -130,8 +131,19 @@ class Load(Protocol):
         ...
 
 
+class LoadAlarms(Protocol):
+    """The interface of the alarms on the load's own requests."""
+
+    def follow(self, lines: Mapping[str, Sequence[Line]]) -> None: ...
+
+    def has_data_for(self, alarm: str) -> bool: ...
+
+
 class Canaries(Protocol):
     """The interface of a run's canaries, which probe the system from every zone and raise alarms."""
+
+    @property
+    def customers(self) -> LoadAlarms: ...
 
     def start(self) -> None: ...
 
@@ -318,6 +330,8 @@ class Parts(NamedTuple):
 
     def is_firing(self, name: str) -> bool | None:
         """Whether an alarm of the canaries or an alert of the user's is firing; None if that is not known."""
+        if self.canaries is not None and is_of_customers(name) and not self.canaries.customers.has_data_for(name):
+            return None
         if is_of_canaries(name):
             return self.canaries is not None and name in self.canaries.firing()
         return None if self.alerts is None else self.alerts.is_firing(name)

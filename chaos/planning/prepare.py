@@ -27,6 +27,7 @@ from chaos.playbook.probes import CANARY_ALARMS, outcomes
 from chaos.playbook.rehearsals import ON_A_COPY
 from reports.alerts.selector import is_of_canaries
 from reports.checkers.plug_ins import installed
+from reports.customers import OF_A_TABLE, OF_ALL_TABLES, is_of_customers
 from reports.rundir.records import Promises
 
 
@@ -185,14 +186,31 @@ def _named_in(playbook: Playbook) -> list[str]:
 
 
 def check_alarms(playbook: Playbook, zones: Sequence[str]) -> None:
-    """Reject references to the alarms of zones that have no canary."""
+    """Reject references to the alarms of zones that have no canary, and to those that the load cannot raise."""
     for name in alarms_of(playbook):
+        if is_of_customers(name):
+            _check_alarm_of_customers(name, playbook)
         zone = name.removeprefix("cfa-zone-")
         if zone != name and zone not in zones:
             raise InputError(
                 f"the playbook expects something of the alarm {name}, but there is no zone {zone}",
                 hint=f"The canaries' zones are {', '.join(zones)}.",
             )
+
+
+def _check_alarm_of_customers(name: str, playbook: Playbook) -> None:
+    expects = f"the playbook expects something of the alarm {name}"
+    if not playbook.canaries.customers:
+        raise InputError(f"{expects}, but the load raises no alarms", hint="Add 'canaries: {customers: true}'.")
+    if playbook.load.locustfile:  # only its requests say which tables it has
+        return
+    tables, table = playbook.load.tables, name.removeprefix(OF_A_TABLE)
+    if name == OF_ALL_TABLES and len(tables) == 1:
+        hint = f"It is for errors at several tables. Name {OF_A_TABLE}{next(iter(tables))}."
+        raise InputError(f"{expects}, but the load has only one table", hint=hint)
+    if name != OF_ALL_TABLES and table not in tables:
+        hint = f"The load's tables are {', '.join(tables)}."
+        raise InputError(f"{expects}, but there is no table {table}", hint=hint)
 
 
 def static_warnings(plan: RunPlan, playbook: Playbook, nodes: list[NodeRef]) -> list[str]:

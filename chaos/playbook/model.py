@@ -98,6 +98,9 @@ class CanarySpec(Strict):
     window: Duration = Field(default=10.0, description="over which availability is counted")
     timeout: Duration = Field(default=1.5, description="to connect, and again to answer, for each probe")
     threshold: float = Field(default=0.9, gt=0, le=1, description="availability below which a window is bad")
+    customers: bool = Field(
+        default=False, description="alarms on the load's requests, too: cfa-source-load-TABLE and cfa-source-load"
+    )
 
     @field_validator("interval")
     @classmethod

@@ -45,6 +45,7 @@ from chaos.systems.moments import observable, why_unobservable
 from chaos.systems.promises import promises_of
 from loadgen.urls import RATE_MAX
 from reports.checkers.workloads.registry import DEFAULT
+from reports.customers import is_of_customers
 from reports.rehearsals import SURGE
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
@@ -208,6 +209,9 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         yield "expect.recovery.writes: needs a client: give the target file 'load: {client: FILE.py:CLASS}'"
     if wants_canaries(playbook) and (why := _why_no_canaries(targets)):
         yield f"canaries: {why}"
+    if playbook.canaries.customers or any(map(is_of_customers, alarms_of(playbook))):
+        instead = "use a probe on availability, or watch its access log with 'blackstart canaries'"
+        yield f"canaries.customers: only the load on Blackstart's own database raises alarms; {instead}"
     for name in [*promised, *(f"recovery.{name}" for name in recovery)]:
         yield f"expect.{name}: only Blackstart's own database shows that; use a probe instead"
     for number, action in enumerate(playbook.method):

@@ -141,6 +141,7 @@ class ClusterSystem(DynamoSystem):
         self.stop.check()
         canaries = self._canaries(cluster)
         if canaries is not None:
+            canaries.customers.follow(traffic.lines)
             self._open(canaries).launch()
         if self.playbook.load.rate:
             traffic.prepare()

@@ -117,6 +117,8 @@ class DynamoSystem(InstrumentedSystem):
         spec = self.playbook.load
         self.locust = LocustProcesses(self._locustfile, spec.locust_users, self.routers(), self.records, self.clock)
         parts = parts._replace(load=BothLoads(parts.load if spec.rate else None, self.locust))
+        if parts.canaries is not None:
+            parts.canaries.customers.follow(self.locust.lines)
         if not self._validates_shop:
             return parts
         return parts._replace(readings=[*parts.readings, ShopReading(api, self.records, self.clock)])

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from reports import metrics, wording
 from reports.checkers.evidence import WORDS
+from reports.customers import is_of_customers
 from reports.phrases import counted, percent
 from reports.render.layout import Section, html
 from reports.render.load_chart import load_chart
@@ -82,6 +83,8 @@ def canary_section(run: ReportedRun) -> Iterator[Section]:
     probes = counted(canaries.probes, "probe")
     alarms = counted(len({alarm.name for alarm in run.verdict.alarms}), "alarm")
     heading = f"{percent(canaries.availability.overall)} of the canaries' {probes} succeeded, and {alarms} fired"
+    if of_load := {alarm.name for alarm in run.verdict.alarms if is_of_customers(alarm.name)}:
+        heading += f", {len(of_load)} on the load's requests"
     body = html("sections/canaries", run=run, canaries=canaries, rows=list(_canary_rows(run, canaries)))
     yield Section("canaries", "Canaries", heading, body)
 

@@ -30,10 +30,13 @@ load       az, second and the fields of a line of ``load/<az>.jsonl``; source, f
 probe      name, query, value, ok: bool, mode: edge | continuous | during, when: before | during | after,
            no_data: true where there was nothing to measure
 canaries   state: begin | end; at the begin what alarms are judged by: begin_boot, window_s, grace_s, threshold, zones,
-           watchdog_alarms, outage_s; and what the canaries cannot see: warnings, never_firing, read_only
+           watchdog_alarms, outage_s; and what the canaries cannot see: warnings, never_firing, read_only; sources. At a
+           game day's end, customers: {until_boot, windows: {table: those in which the load had requests}}
+customers  failing: {source: whose requests fail, in words}, whenever that changes
 window     begin_boot, end_boot, sent, region, zones: {az: availability, or null where nothing was sent}
 alarm      name, state: fired | cleared, az (or null: the region), threshold, shares: [availability of the last
-           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did. Of
+           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did; source
+           and labels, if it is about customers' requests (az is then null, too). Of
            canaries that are left running: severity, topic, endpoint, title, labels, game_day, and held: true if
            nobody is paged for it; it is then logged again when they are
 muted      alarms: those that were paged, and whose endpoints are now silenced or in maintenance

@@ -196,7 +196,10 @@ class Replacement(msgspec.Struct, kw_only=True, frozen=True):
 
 
 class AlarmRecord(msgspec.Struct, kw_only=True, frozen=True):
-    """One firing of an alarm; ``cleared_s`` None: it was still on when the canaries ended. ``az`` None: the region."""
+    """One firing of an alarm; ``cleared_s`` None: it was still on when the canaries ended.
+
+    ``az`` is None for the region, and for the alarms on the load.
+    """
 
     name: str
     az: str | None = None

@@ -60,7 +60,7 @@ class LocustProcesses:
         self._files = LocustFiles(self._run.path)
         self._processes: dict[str, Driver] = {}
         self._urls: dict[str, str] = {}
-        self._lines: dict[str, list[Line]] = {zone: [] for zone in routers.ports}
+        self.lines: dict[str, list[Line]] = {zone: [] for zone in routers.ports}
         self._stopping = threading.Event()
         self._follower = threading.Thread(target=self._follow, name="locust-statistics", daemon=True)
 
@@ -161,13 +161,13 @@ class LocustProcesses:
             for zone, statistics in tails.items():
                 for text in statistics.lines():
                     line = json.loads(text) | {"source": f"Locust {zone}"}
-                    self._lines[zone].append(line)
+                    self.lines[zone].append(line)
                     self._emit("load", **{key: value for key, value in line.items() if key not in DETAILS})
         for statistics in tails.values():
             statistics.close()
 
     def recent(self, seconds: float) -> list[Line]:
-        return within(self._lines, self._run.start_boot_s + self._clock.now(), seconds)
+        return within(self.lines, self._run.start_boot_s + self._clock.now(), seconds)
 
     def died(self) -> str | None:
         if self._stopping.is_set():

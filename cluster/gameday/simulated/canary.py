@@ -14,6 +14,7 @@ from canaries.alarms.events import alarm_of
 from canaries.dynamodb.plan import STEPS, Round, Rounds
 from canaries.dynamodb.probing import ProbeRecorder
 from chaos.engine.canary import open_board
+from chaos.engine.customers import Customers
 from chaos.faults.fields import TABLE
 from chaos.playbook.model import CanarySpec
 from cluster.gameday.machines.simulated import canary_of
@@ -73,6 +74,7 @@ class SimCanaries:
         self._zones = tuple(sorted(routers))
         self._spawn = spawn
         self._emit = emit
+        self.customers = Customers(emit)
         routers = dict(sorted(routers.items()))
         self._canaries = [
             ZoneCanary(sim, az, routers, ProbeLog(run.canaries / f"{az}.jsonl"), spec.timeout, indexed=indexed)
@@ -88,7 +90,8 @@ class SimCanaries:
     def start(self) -> None:
         """Start each zone's simulated canary, and the evaluation of alarms."""
         zones, grace_s = self._zones, self._overdue_s + RECORD_S
-        self._board = open_board(self._spec, zones, zones, self._clock.boot_s(), grace_s, self._emit, self._plant)
+        now_s, has_load = self._clock.boot_s(), self.customers.has_load
+        self._board = open_board(self._spec, zones, zones, now_s, grace_s, self._emit, self._plant, has_load=has_load)
         for index, canary in enumerate(self._canaries):
             canary.board = self._board
             canary.record.append({"event": "ready", "boot": self._clock.boot_s(), "az": canary.az})
@@ -105,7 +108,7 @@ class SimCanaries:
     def stop(self) -> list[str]:
         """Stop the canaries and log their totals. Responses to probes still in flight are not recorded."""
         if self._board is not None and not self._stopping:
-            self._emit("canaries", state="end")
+            self._emit("canaries", state="end", **self.customers.described())
             for canary in self._canaries:
                 canary.board = None
                 self._emit("canary", az=canary.az, sent=canary.sent, good=canary.good)
@@ -149,3 +152,5 @@ class SimCanaries:
             await asyncio.sleep(0.25)
             for change in self._board.tick(self._clock.boot_s()):
                 self._emit("alarm", **alarm_of(change, self._spec.threshold))
+            if not self._stopping:
+                self.customers.look(self._board, self._clock.boot_s())

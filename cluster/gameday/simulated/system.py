@@ -158,6 +158,7 @@ class SimulatedSystem(DynamoSystem):
             plant = None if self.planted is None else self.planted.module
             indexed = profile_named(load.profile).indexed
             self.canaries = SimCanaries(self.sim, run, canaries, nearest, traffic.spawn, emit, plant, indexed=indexed)
+            self.canaries.customers.follow(traffic.lines)
         return traffic
 
     def warm_up(self) -> Parts:

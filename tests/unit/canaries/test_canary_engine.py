@@ -38,7 +38,7 @@ class CountingFleet:
 
 def test_canaries_are_kept_during_the_warm_up_and_read_once_they_are_judged() -> None:
     fleet = CountingFleet()
-    spec = SimpleNamespace(interval=1.0, window=10.0, threshold=0.9)
+    spec = SimpleNamespace(interval=1.0, window=10.0, threshold=0.9, customers=False)
     canaries = RealCanaries(fleet, lambda *_, **__: None, spec, lambda *_, **__: None)  # type: ignore[arg-type]
     canaries.launch()
     try:

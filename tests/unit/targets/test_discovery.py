@@ -129,6 +129,11 @@ def test_promises_without_evidence_are_refused() -> None:
     assert len(list(unjudgeable(playbook, file.TargetFile(compose="x")))) == 4
 
 
+def test_alarms_on_the_load_are_refused() -> None:
+    playbook = parse("{title: t, method: [{action: human, prompt: p}], canaries: {customers: true}}", "p")
+    assert [it.split(":")[0] for it in unjudgeable(playbook, file.load(file.EXAMPLE))] == ["canaries.customers"]
+
+
 def test_two_game_days_do_not_share_a_container(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     first, same, other = (

@@ -50,6 +50,7 @@ PLAYED_BY_OTHER_TESTS = {
     "identity-and-keys-dark": "tests/sim/services/test_service_days.py",
     "lost-disk": "tests/sim/days/test_lesson_days.py",
     "metadata-storm": "tests/sim/services/test_service_days.py",
+    "one-table-fails": "tests/sim/plants/test_planted_watchers.py",
     "prime-day": "tests/sim/capacity/test_capacity_days.py",
     "restore-under-fire": "tests/sim/backups/test_restore_days.py",
     "skewed-traffic": "tests/sim/days/test_lesson_days.py",

@@ -23,10 +23,7 @@ def judge_early(
     """Report an alarm that fired early without a total outage, or did not fire in one long enough to be noticed."""
     wrong = []
     for change in told:
-        if not change.early:
-            continue
-        seen = [probe for probe in probes if _known_at(probe) <= change.boot]
-        if not any(outage.until == math.inf for outage in outages_of(name, rule, seen)):
+        if change.early and not is_out_at(change.boot, name, rule, probes):
             wrong.append((change.boot, "fired early without a total outage"))
     delay_s = rule.grace_s + READ_S
     for outage in outages_of(name, rule, probes, delay_s):
@@ -35,6 +32,12 @@ def judge_early(
         if due < min(outage.until, last) and states[-1:] != ["fired"]:
             wrong.append((outage.since, "did not fire in a total outage"))
     return [{"what": f"{name} {what} at {at - start_boot_s:.1f} s", "alarm": name} for at, what in wrong]
+
+
+def is_out_at(boot: float, name: str, rule: RecordedRule, probes: Sequence[Probe]) -> bool:
+    """Whether an alarm may have seen a total outage at this time."""
+    seen = [probe for probe in probes if _known_at(probe) <= boot]
+    return any(outage.until == math.inf for outage in outages_of(name, rule, seen))
 
 
 def _known_at(probe: Probe) -> float:

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from reports.rundir import Event
+from reports.rundir import Event, Finding
 
 REGIONAL = "cfa-availability"
 NEEDED, OF = 2, 3
@@ -80,3 +80,33 @@ def changes_in(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
             window = max([rule.judged_by(moment), *after_earlier])
         changes.append(DueChange(name, str(event["state"]), window, early, moment))
     return changes
+
+
+class Firings:
+    """When one alarm was on, by its recorded ``changes``."""
+
+    def __init__(self, name: str, told: Iterable[DueChange]) -> None:
+        self.name = name
+        self.changes = [change for change in told if change.name == name]
+
+    def is_on(self, boot: float) -> bool:
+        states = [change.state for change in self.changes if change.boot <= boot]
+        return states[-1:] == ["fired"]
+
+    def last_cleared(self, before: float) -> float:
+        clearings = [change.boot for change in self.changes if change.state == "cleared" and change.boot < before]
+        return max(clearings, default=-math.inf)
+
+    def first_of(self, mistakes: Iterable[Mistake], start_boot_s: float) -> list[Finding]:
+        """The finding for the alarm's first mistake, if it made any: what follows from that is no news."""
+        first = min(mistakes, default=None)
+        if first is None:
+            return []
+        return [{"what": f"{self.name} {first.what} at {first.boot - start_boot_s:.1f} s", "alarm": self.name}]
+
+
+class Mistake(NamedTuple):
+    """What an alarm did wrong, and when."""
+
+    boot: float
+    what: str

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -9,12 +10,14 @@ import pytest
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from cluster.gameday.planning.prepare import prepare
-from cluster.gameday.plants import Plant, catalogue
+from cluster.gameday.plants import Plant, catalogue, find_plant
 from cluster.gameday.simulated.day import SimulatedDay
 from reports.rundir import Verdict
 
 WATCHERS = ("canaries", "alarms")
 PLANTS = [plant for plant in catalogue() if plant.caught_by in WATCHERS]
+STRUCK = {"playbooks/plants/zone-dark.yaml": "zone.b", "playbooks/one-table-fails.yaml": "load-orders did not fire"}
+"""By playbook, what the findings must name."""
 
 
 def played(tmp_path: Path, plant: Plant, planted: bool) -> Verdict:
@@ -35,14 +38,18 @@ def test_the_named_check_catches_it_and_no_other_is_troubled(tmp_path: Path, pla
     assert verdict.verdict == "failed"
     failed = {check.name: check for check in verdict.checks if check.result == "failed"}
     assert set(failed) == {plant.caught_by}
-    assert "zone-b" in str(failed[plant.caught_by].findings) or "zone b" in str(failed[plant.caught_by].findings)
+    assert re.search(STRUCK[plant.playbook], str(failed[plant.caught_by].findings))
 
 
 @pytest.mark.slow
-def test_without_a_plant_both_are_content(tmp_path: Path) -> None:
-    verdict = played(tmp_path, PLANTS[0], planted=False)
+@pytest.mark.parametrize(
+    ("name", "fired"),
+    [("mute-alarms", {"cfa-availability", "cfa-zone-b"}), ("average-tables", {"cfa-source-load-orders"})],
+)
+def test_without_a_plant_both_are_content(tmp_path: Path, name: str, fired: set[str]) -> None:
+    verdict = played(tmp_path, find_plant(name), planted=False)
     assert verdict.verdict == "passed", verdict.why
     assert {check.name: check.result for check in verdict.checks if check.name in WATCHERS} == dict.fromkeys(
         WATCHERS, "ok"
     )
-    assert {alarm.name for alarm in verdict.alarms} == {"cfa-availability", "cfa-zone-b"}
+    assert {alarm.name for alarm in verdict.alarms} == fired

@@ -118,7 +118,7 @@ def test_standalone_canaries_with_an_early_alarm(tmp_path: Path, window_s: int) 
         assert (
             CHECKS["alarms"](rig.sent, [it for it in events if it.get("state") not in (state, "cleared")]) == "failed"
         )
-    no_outage = mutated(rig.sent, 2 * window_s + 20, OF_PROBES["alter"])
+    no_outage = mutated(rig.sent, 2 * window_s, OF_PROBES["alter"])
     assert CHECKS["alarms"](no_outage, events) == "failed"
     with canary_rig(tmp_path, window_s):
         assert CHECKS["alarms"](rig.sent, read_events(rig.run.run.events)[0]) == "unknown"

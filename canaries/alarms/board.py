@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from fnmatch import fnmatchcase
 
 from canaries.alarms.availability import Sample, Window, Windows
-from canaries.alarms.endpoints import TOGETHER, EndpointAlarms
+from canaries.alarms.endpoints import TOGETHER, EndpointAlarms, Left
 from canaries.alarms.evaluation import (
     OF,
     REGIONAL,
@@ -179,17 +179,24 @@ class AlarmBoard:
 
     def zones_of(self, source: WatchedSource) -> set[str]:
         """The zones or endpoints that may have the same outages as a source's customers."""
-        same = {name for name, service in self._service_of.items() if source.service in (service, name)}
-        if source.service and same:
-            return same
-        return {name for name in self.zones if source.is_about(self._service_of.get(name, ""))}
+        named = self._named_by(source)
+        return named or {name for name in self.zones if source.is_about(self._service_of.get(name, ""))}
+
+    def sure_zones_of(self, source: WatchedSource) -> set[str]:
+        """Those of :meth:`zones_of` that are known to be the same service: the user has said so, or there is one."""
+        possible = self.zones_of(source)
+        return possible if len(possible) == 1 or not self.policies else self._named_by(source)
+
+    def _named_by(self, source: WatchedSource) -> set[str]:
+        services = self._service_of.items() if source.service else ()
+        return {name for name, service in services if source.service in (service, name)}
 
     def service_of(self, rule: Rule) -> str:
         """The service that an alarm is about, if the user has said it."""
         return self._service_of.get(rule.zone or "") or self.sources.service_of(rule)
 
     def canaries_fail(self, source: WatchedSource) -> bool | None:
-        """Whether the canaries that are beside a source fail; None if nothing is known of them."""
+        """Whether the canaries that are beside a source fail; None if that is not plain."""
         if self.policies:
             return self.endpoints.do_fail(self.zones_of(source))
         windows = [*filter(None, [self.last]), *self.windows.unfinished(math.inf)]
@@ -263,12 +270,14 @@ class AlarmBoard:
         dead: Collection[str] = (),
         courses: Mapping[str, Course] | None = None,
         cleared_s: Mapping[str, float] | None = None,
+        left_s: float | None = None,
     ) -> None:
         """Restore the alarms' state after a restart from the last evaluated windows and the alarms left firing.
 
         Windows are on the clock of this board's own. Each alarm forgets those that are too old for it. Alarms that
         can no longer fire (``dead``) inherit nothing, because no later window could clear them. ``courses`` are those
-        of open incidents, by alarm; ``cleared_s`` is when the alarm of each endpoint has last cleared.
+        of open incidents, by alarm; ``cleared_s`` is when the alarm of each endpoint has last cleared. Nobody
+        has watched since ``left_s``.
         """
         on, begin_s = set(firing).difference(dead), self.windows.begin_s
         self.sources.resume(on - self._by_name.keys() - self.others.keys(), begin_s)
@@ -283,7 +292,7 @@ class AlarmBoard:
             known = courses or {}
             open_ones = {endpoint: known.get(name, Course(begin_s)) for endpoint, name in names.items() if name in on}
             recent = [window for window in windows if window.end_s > begin_s - (OF + 1) * self.windows.length_s]
-            self.endpoints.resume(recent, open_ones, cleared_s or {})
+            self.endpoints.resume(recent, Left(open_ones, cleared_s or {}, left_s))
 
     @property
     def look_back_s(self) -> float:

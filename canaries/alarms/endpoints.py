@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from canaries.alarms.availability import Window
 from canaries.alarms.evaluation import OF
@@ -15,6 +15,17 @@ from reports.rundir.probes import Probe
 
 TOGETHER: Final = ""
 """In the place of an endpoint's name, for the alarm on all of them."""
+
+
+class Left(NamedTuple):
+    """How an earlier monitor has left the alarms, each named by its endpoint or by :data:`TOGETHER`."""
+
+    courses: Mapping[str, Course] = {}
+    """Of those that fire."""
+    cleared_s: Mapping[str, float] = {}
+    """When each has last cleared: failures before that have had their page."""
+    at_s: float | None = None
+    """The end of the time that it has watched."""
 
 
 class EndpointAlarms:
@@ -68,20 +79,20 @@ class EndpointAlarms:
         self._ailing = earlier._ailing & self.health.keys()
         self._due_s = dict.fromkeys(self.health, -math.inf)
 
-    def resume(self, windows: Sequence[Window], courses: Mapping[str, Course], cleared_s: Mapping[str, float]) -> None:
-        """Go on after a restart with the last stored windows, and the courses of the alarms that were left firing.
-
-        ``cleared_s`` says when each endpoint's alarm has last cleared: failures before that have had their page.
-        """
+    def resume(self, windows: Sequence[Window], left: Left) -> None:
+        """Go on after a restart with the last stored windows."""
+        self._together = left.courses.get(TOGETHER)
         for age, window in enumerate(reversed(windows[1 - OF :]), 1):
+            had_page = {name for name, cleared_s in left.cleared_s.items() if window.begin_s < cleared_s}
+            had_common_page = self._together is not None or TOGETHER in had_page
             for (_, name), count in window.counts.items():
                 if name in self._shared:
-                    failed = 0 if window.begin_s < cleared_s.get(name, -math.inf) else count.sent - count.good
-                    self.health[name].windows.add_earlier(age, name, window.begin_s, count.sent, failed)
-                    self._windows.add_earlier(age, name, window.begin_s, count.sent, failed)
-        self._together = courses.get(TOGETHER)
-        for name in courses.keys() & self.health.keys():
-            self.health[name].resume(courses[name])
+                    failed = count.sent - count.good
+                    own = 0 if name in had_page else failed
+                    self.health[name].windows.add_earlier(age, name, window.begin_s, count.sent, own)
+                    self._windows.add_earlier(age, name, window.begin_s, count.sent, own if had_common_page else failed)
+        for name in left.courses.keys() & self.health.keys():
+            self.health[name].resume(left.courses[name], left.at_s)
             self._ailing.add(name)
 
     def take(self, probe: Probe, *, counts: bool) -> None:
@@ -106,7 +117,8 @@ class EndpointAlarms:
         if self._due_s[name] == math.inf:
             del self._due_s[name]
         if turn is not None and not turn.is_on:
-            self._windows.forget(name)
+            if self._together is not None:  # else receivers that hear only of that alarm have had no page
+                self._windows.forget(name)
             self._recovered_s = max(turn.course.ended_s or now_s, self._recovered_s or -math.inf)
         if health.course is not None or health.is_failing:
             self._ailing.add(name)
@@ -129,7 +141,10 @@ class EndpointAlarms:
             return None
         if not any(health.is_known for health in self.health.values()):
             return None
-        share = 1 - sum(self._rates[name] for name in self._ailing) / self._rate
+        in_maintenance = {name for name in self._ailing if not self.health[name].counts}
+        failing_rate = sum(self._rates[name] for name in self._ailing - in_maintenance)
+        rate = self._rate - sum(self._rates[name] for name in in_maintenance)
+        share = 1 - failing_rate / rate if failing_rate else 1.0
         if share < self._threshold:
             return None
         course, self._together = self._together, None
@@ -143,9 +158,10 @@ class EndpointAlarms:
         return health.course
 
     def do_fail(self, names: Iterable[str]) -> bool | None:
-        """Whether one of these endpoints fails now; None if none of them has had a probe."""
+        """Whether these endpoints fail now; None if only some do, or none of them has had a probe."""
         known = [self.health[name] for name in names if self.health[name].is_known]
-        return any(health.is_failing or self._is_partly_down(health) for health in known) if known else None
+        answers = {health.is_failing or self._is_partly_down(health) for health in known}
+        return answers.pop() if len(answers) == 1 else None
 
     def _is_partly_down(self, health: Health) -> bool:
         return health.course is not None and health.course.is_partial

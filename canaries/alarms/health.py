@@ -7,10 +7,12 @@ as with one dead backend of five, a few successes mean nothing, so it takes many
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Sequence
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
+from canaries.alarms.evaluation import EPSILON, OF
 from canaries.alarms.outage import OUTAGE_S
 from canaries.alarms.shares import BadWindows, ShareWindows
 from canaries.config import FAILURES, SUCCESSES
@@ -21,6 +23,8 @@ SCATTERED_MIN: Final = 3
 SUCCESSES_AFTER_PARTIAL: Final = 30
 CALM_S: Final = 1800.0
 """Where probes are rare, so long without a failure ends a partial outage, too."""
+FLAPS: Final = 3
+"""An alarm that fires so often within the reach of its windows clears only as after a partial outage."""
 ROUND_MAX_S: Final = 60.0
 
 
@@ -107,7 +111,12 @@ class Health:
         self._rounds_kept = SUCCESSES_AFTER_PARTIAL + policy.in_a_row + SUCCESSES + unanswered
         self._is_cut = False
         """Whether the oldest run has lost its beginning."""
-        self._fired_s = self._forgotten_s = -math.inf
+        self._error_share = 1 - threshold
+        self._fired_s = deque([-math.inf] * FLAPS, maxlen=FLAPS)
+        """When the alarm has last fired, newest last."""
+        self._forgotten_s = -math.inf
+        self._left_s: float | None = None
+        """When an earlier monitor last watched this incident, until the first round of this one."""
         self._spell_s = (-math.inf, -math.inf)
         """The first and the last of the newest failures that follow each other closely."""
         self._has_outage = False
@@ -122,9 +131,14 @@ class Health:
     def is_known(self) -> bool:
         return bool(self._rounds)
 
-    def resume(self, course: Course) -> None:
-        """Go on with an alarm that fires."""
-        self.course, self._has_outage = course, not course.is_partial
+    @property
+    def counts(self) -> bool:
+        """False in maintenance."""
+        return not self._rounds or self._rounds[-1].counts
+
+    def resume(self, course: Course, left_s: float | None = None) -> None:
+        """Go on with an alarm that fires. Nobody has watched since ``left_s``."""
+        self.course, self._has_outage, self._left_s = course, not course.is_partial, left_s
 
     def begin_earlier(self, began_s: float) -> None:
         """Note that the incident whose alarm fires has begun before the first failure that was seen."""
@@ -178,6 +192,10 @@ class Health:
         bad = self.windows.bad_windows(now_s)
         if self.course is None:
             return self._fire(runs[-1], bad, now_s)
+        left_s, self._left_s = self._left_s, None
+        if left_s is not None and self.course.ended_s is None and not rounds[0].failed:
+            # It has ended unseen. The time between is unwatched, and so no part of an outage.
+            self.course = self.course._replace(ended_s=max(left_s, self.course.began_s))
         self.course = self._followed(self.course, runs, bad)
         return self._clear(self.course, runs[-1], bad)
 
@@ -198,8 +216,21 @@ class Health:
         if not run[-1].failed or (len(run) < policy.in_a_row and not is_long):
             return False
         last = run[-policy.in_a_row :]
-        is_total = not any(one.has_success for one in last)
+        whole = last[1:] if is_long and len(last) > 1 else last  # it may have begun in the middle of a round
+        is_total = not any(one.has_success for one in whole)
         return is_total or bool(frozenset.intersection(*(one.failed for one in last)))
+
+    def _includes_outage(self, run: Run) -> bool:
+        """Like :meth:`_is_outage`, but stray errors may follow."""
+        return any(self._is_outage(run[:end]) for end in range(1, len(run) + 1))
+
+    def _is_scattered(self, lone: Sequence[Round]) -> bool:
+        """Whether lone failures are too many for stray errors. Each further step of a round has strays of its own."""
+        return len(lone) >= SCATTERED_MIN and _failures(lone) > self._strays_max
+
+    @property
+    def _strays_max(self) -> float:
+        return (self.policy.steps - 1) * SUCCESSES_AFTER_PARTIAL * self._error_share + EPSILON
 
     def _fire(self, last: Run, bad: BadWindows | None, now_s: float) -> Turn | None:
         self._has_outage = self._is_outage(last) and last[-1].counts
@@ -210,7 +241,8 @@ class Health:
             turn = Turn(True, Course(self._first_failure_s(bad.began_s)), bad.shares)
         else:
             return None
-        self.course, self._fired_s = turn.course, now_s
+        self.course = turn.course
+        self._fired_s.append(now_s)
         return turn
 
     def _first_failure_s(self, certain_s: float) -> float:
@@ -225,14 +257,16 @@ class Health:
             if not course.is_partial:  # stray errors have fired the alarm a little early
                 course = course._replace(began_s=_first_counted_s(runs[-1]))
         whole_runs = runs[self._is_cut : -1]
-        lone = [one for run in whole_runs if not self._is_outage(run) for one in run if one.failed and one.counts]
-        if len(lone) >= SCATTERED_MIN and self.policy.has_windows and not course.is_partial:
+        lone_runs = [run for run in whole_runs if run[0].failed and not self._includes_outage(run)]
+        lone = [one for run in lone_runs for one in run if one.counts]
+        if self._is_scattered(lone) and self.policy.has_windows and not course.is_partial:
             began_s = min(course.began_s, self._first_failure_s(min(lone[0].at_s, bad.began_s if bad else math.inf)))
             course = course._replace(began_s=began_s, is_partial=True)
 
-        is_dense = course.is_partial and len(lone) >= SCATTERED_MIN
+        is_dense = course.is_partial and self._is_scattered(lone)
         for before, run in pairwise(runs):
-            is_stray = len(before) == 1 and before[0].at_s > self._fired_s and not is_dense
+            is_brief = len(before) == 1 or (self.policy.steps > 1 and not self._includes_outage(before))
+            is_stray = is_brief and before[0].at_s > self._fired_s[-1] and not is_dense
             is_recovery = not run[0].failed and (course.ended_s is None or not is_stray)
             if is_recovery and run[0].at_s > (course.ended_s or course.began_s):
                 course = course._replace(ended_s=run[0].at_s)
@@ -241,15 +275,27 @@ class Health:
     def _clear(self, course: Course, last: Run, bad: BadWindows | None) -> Turn | None:
         if last[0].failed or len(last) < SUCCESSES:
             return None
-        is_plain = self._has_outage and not course.is_partial
-        is_calm = len(last) >= SUCCESSES_AFTER_PARTIAL or last[-1].at_s - last[0].at_s >= CALM_S
-        if not is_plain and (bad is not None or not is_calm):
+        is_plain = self._has_outage and not course.is_partial and not self._is_flapping()
+        if not is_plain and (bad is not None or not self._is_calm(last)):
             return None
         self.course, self._is_cut, self._forgotten_s = None, False, last[0].at_s
         self._rounds = [one for one in self._rounds if one.at_s >= self._forgotten_s]
         self._spell_s = (-math.inf, -math.inf)
         self.windows.forget(self.name)
         return Turn(False, course._replace(ended_s=course.ended_s or last[0].at_s), (1.0,))
+
+    def _is_flapping(self) -> bool:
+        return self.policy.has_windows and self._fired_s[-1] - self._fired_s[0] <= OF * self.policy.window_s
+
+    def _is_calm(self, last: Run) -> bool:
+        """Whether failures have stayed away for long enough to end a partial outage."""
+        newest = self._rounds[-SUCCESSES_AFTER_PARTIAL:]
+        has_only_strays = len(newest) == SUCCESSES_AFTER_PARTIAL and _failures(newest) <= self._strays_max
+        return has_only_strays or last[-1].at_s - last[0].at_s >= CALM_S
+
+
+def _failures(rounds: Sequence[Round]) -> int:
+    return sum(len(one.failed) for one in rounds)
 
 
 def _first_counted_s(run: Run) -> float:

@@ -130,9 +130,9 @@ class SourceAlarms:
             return change
         if not shares or shares[-1] != change.shares[-1]:
             return change._replace(why=f"source {selection.source} has no requests for it")
-        subjects = self._recent[selection.source].failing(change.rule.threshold, selection)
-        named = [*selection.only.get("table", ()), *selection.only.get("route", ())]
-        words = self._diagnosis(selection.source, subjects or named)
+        is_of_one = "table" in selection.by or "route" in selection.by
+        subjects = [] if is_of_one else self._recent[selection.source].failing(change.rule.threshold, selection)
+        words = self._diagnosis(selection.source, subjects or selection.subjects)
         return change._replace(why=f"availability {percent(shares[-1])}; {words}")
 
     def _diagnosis(self, name: str, subjects: list[str]) -> str:

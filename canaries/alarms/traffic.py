@@ -7,13 +7,14 @@ with an error, and stays open until it has enough requests to tell a stray error
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
 from canaries.alarms.availability import Window
-from canaries.alarms.evaluation import Alarm, AlarmChange, BurnRate, Rule, alarms_for
+from canaries.alarms.evaluation import NEEDED, Alarm, AlarmChange, BurnRate, Rule, alarms_for
+from canaries.alarms.runs import RUNS_KEPT
 from canaries.alarms.stretch import EPSILON_S
 from canaries.sources.counts import Counts, Labels, Requests, Selection, together
 from reports.phrases import span
@@ -56,6 +57,35 @@ class _OpenWindow:
         return together(requests for name, requests in self.requests.items() if name != worst)
 
 
+class _FailingSpans:
+    """The latest times in which each reading that had requests was under a rule's threshold."""
+
+    def __init__(self, rule: Rule) -> None:
+        self._threshold = rule.threshold
+        # A burn rate passes its threshold some time after the first failure, and stays above it after the last.
+        self._reach_s = rule.short_s if isinstance(rule, BurnRate) else 0.0
+        self._spans: deque[tuple[float, float]] = deque(maxlen=RUNS_KEPT)
+        self._is_failing = False
+
+    def add(self, share: float | None, begin_s: float, end_s: float) -> None:
+        if share is None:
+            return
+        was_failing, self._is_failing = self._is_failing, share < self._threshold
+        if self._is_failing:
+            self._spans.append((self._spans.pop()[0] if was_failing else begin_s, end_s))
+
+    def timed(self, change: AlarmChange) -> AlarmChange:
+        """A change with the times of the failures themselves: the first and the last may lie in no bad window."""
+        if change.began_s is not None:
+            begins_s = [begin_s for begin_s, end_s in self._spans if end_s > change.began_s - self._reach_s]
+            has_lost_spans = len(begins_s) == RUNS_KEPT
+            return change._replace(began_s=min(begins_s)) if begins_s and not has_lost_spans else change
+        if change.ended_s is not None:
+            ends_s = [end_s for begin_s, end_s in self._spans if begin_s < change.ended_s <= end_s + self._reach_s]
+            return change._replace(ended_s=max(ends_s, default=change.ended_s))
+        return change
+
+
 class TrafficAlarm:
     """Cuts some of a source's requests into windows for one alarm."""
 
@@ -67,13 +97,16 @@ class TrafficAlarm:
         """When the span of its last error began."""
         self._window_s = window_s
         self._window: _OpenWindow | None = None
+        self._failing = _FailingSpans(rule)
 
     def take(self, requests: Mapping[str, Requests], begin_s: float, end_s: float) -> list[AlarmChange]:
         """Take the requests of the next span of time, by table or route."""
         rule = self.alarm.rule
         window = self._window = self._window or _OpenWindow(begin_s)
+        newest = together(requests.values())
         window.add(requests, begin_s, end_s, rule.threshold)
-        if any(part.server_error for part in requests.values()):
+        self._failing.add(newest.availability, begin_s, end_s)
+        if newest.server_error:
             self.failed_s = begin_s
         if requests:
             self.used_s = end_s
@@ -91,7 +124,8 @@ class TrafficAlarm:
             return []
         if not self._is_conclusive(counted):
             is_explained = everything.server_error and not counted.total
-            if is_explained or length_s >= IDLE_S:
+            is_end_of_outage = newest.availability == 1 and self._was_down()
+            if is_explained or is_end_of_outage or length_s >= IDLE_S:
                 self._window = None
             return []
 
@@ -100,10 +134,15 @@ class TrafficAlarm:
         sent, failed = round(counted.total), round(counted.server_error)
         judged.put(("", "", ""), sent, sent - failed)
         change = self.alarm.take(judged)
-        return [] if change is None else [change]
+        return [] if change is None else [self._failing.timed(change)]
 
     def is_idle(self, now_s: float) -> bool:
         return now_s - self.used_s >= IDLE_S and self.alarm.rule.missing == "keep"
+
+    def _was_down(self) -> bool:
+        """Whether the last windows were bad. Their outage's last errors must not keep the next one open."""
+        shares = self.alarm.shares[-NEEDED:]
+        return self.alarm.firing and all(share is not None and share < self.alarm.rule.threshold for share in shares)
 
     def _waits_for_an_error(self) -> bool:
         """Whether a window without errors would change nothing."""

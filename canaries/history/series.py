@@ -197,6 +197,12 @@ class Series(Database):
         ((end,),) = self._db.execute("SELECT coalesce(min(end), 0) FROM coarse")
         return float(end) - FINE_S
 
+    @property
+    def watched_until(self) -> float | None:
+        """A time up to which endpoints have certainly been watched; None if no uptime is stored."""
+        query = "SELECT end - ? + watched_s FROM uptime ORDER BY end DESC, watched_s DESC LIMIT 1"
+        return next((float(until) for (until,) in select(self.path, query, COARSE_S)), None)
+
     def _prune(self, name: str, windows: int) -> None:
         keep_newest(self._db, name, windows)
         self._db.execute(f"DELETE FROM {name}_within WHERE end < (SELECT min(end) FROM {name})")

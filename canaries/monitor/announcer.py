@@ -155,9 +155,18 @@ class Announcer:
         incident, source = self.firing[rule.name], rule.selection.source if rule.selection else ""
         if not self._board.sources.sources or incident.topic != "availability" or not (source or rule.zone):
             return ""
-        is_critical, is_broad = incident.severity == "critical", isinstance(rule, ServiceRule)
-        service = self._board.service_of(rule)
-        return self._outages.join(Witness(rule.name, incident.began, service, source, is_critical, is_broad))
+        board = self._board
+        witness = Witness(
+            rule.name,
+            incident.began,
+            board.service_of(rule),
+            source,
+            is_critical=incident.severity == "critical",
+            is_broad=isinstance(rule, ServiceRule),
+            subjects=frozenset(rule.selection.subjects if rule.selection else ()),
+            zones=frozenset(board.sure_zones_of(board.sources.sources[source]) if source else [incident.endpoint]),
+        )
+        return self._outages.join(witness)
 
     def withdraw(self, name: str, why: str) -> None:
         """Clear an alarm that nothing else would ever clear."""

@@ -116,6 +116,8 @@ class CanaryWatch:
         self._budgets_at = self._review_at = self._uptime_at = 0.0
         self._stalling = Stalling()
         self._complaints: dict[str, str] = {}
+        self._problems: dict[str, str] = {}
+        """By source, why its newest reading has no counts."""
         self._silent: dict[str, str] = {}
         self._shown: Window | None = None
         self._incidents = Incidents(canary_run.run.canaries)
@@ -187,7 +189,9 @@ class CanaryWatch:
             if one.cleared is not None and one.name in self.board.built_in
         }
         self.vantage.resume(sorted(self.canary_run.firing), unfinished)
-        self.board.resume(windows, self.canary_run.firing, self._dead, courses, cleared_s)
+        left = self.series.watched_until
+        left_s = None if left is None else max([left, *(one.fired for one in unfinished)]) - booted
+        self.board.resume(windows, self.canary_run.firing, self._dead, courses, cleared_s, left_s)
         self._announcer.resume(unfinished)
 
     def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> None:
@@ -360,8 +364,10 @@ class CanaryWatch:
         for fed in delivered:
             name = fed.customers.source
             self.vantage.read(fed.customers)
-            if fed.ends_window:
+            problem = fed.customers.problem
+            if fed.ends_window or (problem and problem != self._problems.get(name)):
                 self._say(source_line(fed.window))
+            self._problems[name] = problem
             self._announce(self.board.read(fed.customers, counts=name not in in_maintenance))
         if delivered:
             complaints = self.board.sources.complaints()

@@ -25,7 +25,11 @@ class Witness(NamedTuple):
     """Empty for the canaries."""
     is_critical: bool
     is_broad: bool = False
-    """Whether it is about all of a source's requests."""
+    """Whether most of a source's requests fail, and not just those of one table or route."""
+    subjects: frozenset[str] = frozenset()
+    """The tables or routes to which its rule is limited."""
+    zones: frozenset[str] = frozenset()
+    """The zones or endpoints that it is known to be about."""
 
 
 @dataclass(slots=True)
@@ -84,7 +88,19 @@ def _is_part_of(witness: Witness, outage: _Outage) -> bool:
     if witness.service and first.service and witness.service != first.service:
         return False
     if abs(witness.began - first.began) <= SAME_TIME_S:
-        return True
+        return any(_is_explained(witness, other) for other in outage.firing.values())
     # While a whole service is down, each of its rare routes begins to fail with its next request.
     is_all_down = any(other.is_broad and other.source == witness.source for other in outage.firing.values())
     return is_all_down and witness.began - first.began <= TRAILING_S
+
+
+def _is_explained(witness: Witness, by: Witness) -> bool:
+    """Whether somebody who knows of one alarm would expect the other. The same time alone may be chance."""
+    have_a_zone = bool(witness.zones & by.zones)
+    if not witness.source:
+        return by.is_broad and have_a_zone
+    if not by.source:
+        return witness.is_broad or have_a_zone
+    if witness.is_broad:
+        return by.is_broad
+    return by.is_broad or not witness.subjects or bool(witness.subjects & by.subjects)

@@ -29,6 +29,7 @@ class Watchlist(NamedTuple):
     limits_ms: Sequence[float] = ()
     warnings: Sequence[str] = ()
     alarm: AlarmSettings = AlarmSettings()
+    """For the endpoints that places report."""
     places: PlacesSettings | None = None
     digests: Mapping[str, str] = {}
     """Of each endpoint's entry in the watch file, where places are compared."""

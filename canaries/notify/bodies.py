@@ -53,6 +53,8 @@ def _service(notice: Notice) -> str:
 def _subject(notice: Notice) -> str:
     if notice.endpoint and notice.title not in ("", notice.endpoint):
         return f"{notice.title} ({notice.endpoint})"
+    if not notice.endpoint and "source" in notice.labels:
+        return f"source {notice.labels['source']}"
     return notice.endpoint or notice.watched
 
 

@@ -18,44 +18,59 @@ class RecentRequests:
 
     def __init__(self) -> None:
         self._readings: deque[SourceReading] = deque()
+        self._by_subject: dict[str, Requests] = {}
+        self._errors = 0.0
+        """Both are summed once for each reading, since a thousand alarms may ask."""
 
     def add(self, reading: SourceReading) -> None:
         self._readings.append(reading)
         while self._readings[0].end_s <= reading.end_s - RECENT_S:
             self._readings.popleft()
+        self._by_subject = _by_subject(one.counts for one in self._readings)
+        self._errors = together(self._by_subject.values()).server_error
 
     @property
     def is_readable(self) -> bool:
         return bool(self._readings) and not self._readings[-1].problem
 
     @property
+    def is_idle(self) -> bool:
+        """Whether its newest reading has no request, not even of the canaries."""
+        counts = self._readings[-1].counts
+        return not counts and not counts.probes
+
+    @property
     def is_unanswered(self) -> bool:
         """Whether most of its errors are requests without an answer."""
-        errors = sum(reading.requests.server_error for reading in self._readings)
-        return 2 * sum(reading.counts.unanswered for reading in self._readings) > errors
+        return 2 * sum(reading.counts.unanswered for reading in self._readings) > self._errors
 
     def errors(self, subjects: Iterable[str] = ()) -> float:
         """Its server errors at these tables or routes; all of them if it has none of these."""
-        by_subject = _by_subject(reading.counts for reading in self._readings)
-        known = [by_subject[subject] for subject in subjects if subject in by_subject]
-        return together(known or by_subject.values()).server_error
+        known = [self._by_subject[subject] for subject in subjects if subject in self._by_subject]
+        return together(known).server_error if known else self._errors
 
     def failing(self, threshold: float, selection: Selection | None = None) -> list[str]:
         """The tables or routes whose requests fail, the worst first. An empty name stands for the whole source.
 
-        Each is judged from its first recent error on, and is well again once a reading has requests without any.
+        Each is judged from its first recent error on, and by its last readings in a row that have errors. It is well
+        again once a reading has requests without any.
         """
         since_error: dict[str, Requests] = {}
-        last_failed: dict[str, bool] = {}
+        in_a_row: dict[str, Requests] = {}
         for reading in self._readings:
             for subject, requests in _by_subject([reading.counts], selection).items():
-                last_failed[subject] = requests.server_error > 0
+                before = in_a_row.pop(subject, Requests())
+                if requests.server_error:
+                    in_a_row[subject] = together([before, requests])
                 if subject in since_error or requests.server_error:
                     since_error[subject] = together([since_error.get(subject, Requests()), requests])
-        suspects = {subject: requests for subject, requests in since_error.items() if last_failed[subject]}
-        failing = [subject for subject, requests in suspects.items() if _is_bad(requests, threshold)]
-        if not failing and suspects and self._is_bad_overall(threshold, selection):
-            failing = list(suspects)
+        failing = [
+            subject
+            for subject, newest in in_a_row.items()
+            if _is_bad(newest, threshold) or _is_bad(since_error[subject], threshold)
+        ]
+        if not failing and in_a_row and self._is_bad_overall(threshold, selection):
+            failing = list(in_a_row)
         return sorted(failing, key=lambda subject: -since_error[subject].server_error)
 
     def _is_bad_overall(self, threshold: float, selection: Selection | None) -> bool:
@@ -96,7 +111,9 @@ def diagnosis(
 def dissent(recent: Mapping[str, RecentRequests]) -> str:
     """What sources say against canaries that fail; empty if none has readings without an error."""
     blind = [name for name, requests in recent.items() if requests.is_readable and not requests.errors()]
-    return f"the canaries fail, but {_count(blind)} no error" if blind else ""
+    if busy := [name for name in blind if not recent[name].is_idle]:
+        return f"the canaries fail, but {_count(busy)} no error"
+    return f"{_count(blind)} no request at present" if blind else ""
 
 
 def _count(sources: list[str]) -> str:

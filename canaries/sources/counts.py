@@ -104,6 +104,11 @@ class Selection:
     by: tuple[str, ...] = ()
     """The labels of which each combination of values is judged by itself."""
 
+    @property
+    def subjects(self) -> list[str]:
+        """The tables or routes to which it is limited."""
+        return [*self.only.get("table", ()), *self.only.get("route", ())]
+
     def takes(self, labels: Labels) -> bool:
         return all(is_among(getattr(labels, name), patterns) for name, patterns in self.only.items())
 

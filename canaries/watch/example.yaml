@@ -16,7 +16,8 @@ operations: [put, get, eget, update, query, transaction, delete]
 interval: 1s
 window: 5m
 table: blackstart-canaries
-alarm: {failures: 3, windows: true}
+# When an endpoint's alarm fires:
+# alarm: {failures: 5, windows: false}
 # The requests of real customers:
 # sources:
 #   - {name: web, access-log: /var/log/nginx/access.log, alarms: true}

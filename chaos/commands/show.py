@@ -188,9 +188,10 @@ def canary_text(spec: CanarySpec, subject: object) -> str:
     who, way = "in every zone", "the routers in turn"
     if isinstance(subject, ExternalTarget):
         who, way = "in every zone " * subject.clients_in_zones + "with your client", "each node"
+    customers = "; alarms on the load's requests, by table" if spec.customers else ""
     return (
         f"one {who}, a round each {format_duration(spec.interval)} through {way}; alarm below "
-        f"{spec.threshold:.0%} in 2 of 3 windows of {format_duration(spec.window)}"
+        f"{spec.threshold:.0%} in 2 of 3 windows of {format_duration(spec.window)}{customers}"
     )
 
 

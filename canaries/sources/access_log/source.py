@@ -69,6 +69,7 @@ class AccessLog(Source):
         self._tally = Counter[tuple[float, str, str, _Outcome]]()
         """The requests since the last count, by time, route, method and outcome."""
         self._late_before = -math.inf
+        self._is_catching_up = stored is not None
         self._held: dict[float, Counts] = {}
         """The requests that the next counts will have as ``earlier``."""
         self._parsed = self._junk = 0
@@ -78,8 +79,11 @@ class AccessLog(Source):
         self._read(FOLLOW_S)
 
     def count(self, span: Span) -> Counts:
-        self._late_before = span.end_wall - LATE_S
+        # What was logged while nobody watched is history: alarms would take it for the present.
+        oldest_s = min(span.length_s + 1, LATE_S) if self._is_catching_up else LATE_S
+        self._late_before = span.end_wall - oldest_s
         is_up_to_date = self._read(COUNT_S)
+        self._is_catching_up &= not is_up_to_date
         counts, probes = self._take_tally(span.end_wall)
         if problem := self._judge():
             self._hold(counts, span.end_wall)

@@ -120,7 +120,7 @@ def wanted_by(
         silences,
         None if is_place else file.status_page,
         warnings=[*_idle_parts(file)],
-        alarm=file.alarm,
+        alarm=file.alarm if file.places else AlarmSettings(),
         places=file.places,
         digests=file.digests() if is_place or file.places else {},
     )

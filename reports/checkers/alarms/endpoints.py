@@ -1,8 +1,9 @@
 """Checks the alarms of canaries at endpoints, each of which follows a policy of its own.
 
 An endpoint's alarm fires after some failed rounds in a row, or when two of three windows are under the threshold. It
-clears after three successes in a row, or after thirty if failures were scattered; then its failures are forgotten. The
-alarm of all endpoints goes by their windows together, and by total outages.
+clears after three successes in a row, or after thirty if failures were scattered or it flaps; then its failures are
+forgotten. The alarm of all endpoints goes by their windows together, and by total outages. It forgets only while it
+fires.
 
 When the alarms read each probe is not on record. So an alarm may act on a probe as soon as that was sent, and must
 once it has certainly been read.
@@ -21,10 +22,11 @@ from reports.checkers.alarms.outages import is_out_at, outages_of
 from reports.checkers.alarms.recorded import NEEDED, OF, READ_S, REGIONAL, DueChange, Firings, Mistake, RecordedRule
 from reports.rundir import Finding, Probe
 
-FAILURES = SUCCESSES = SCATTERED = 3
+FAILURES = SUCCESSES = SCATTERED = FLAPS = 3
 SUCCESSES_AFTER_SCATTERED = 30
 OUTAGE_S = 30.0
 ROUND_MAX_S = 60.0
+SAME_LOOK_S = 0.001
 ROUNDS_AROUND = 40
 """A lone failure is near an outage for no more rounds than these, beside those that the policy adds."""
 
@@ -225,7 +227,11 @@ class Endpoint:
         boot = self._rounds[place].boot
         if not self._firings.is_on(boot):
             return False
-        fired = max(change.boot for change in self._firings.changes if change.boot <= boot)
+        firings = [change.boot for change in self._firings.changes if change.state == "fired" and change.boot <= boot]
+        fired = firings[-1]
+        may_flap = len(firings) >= FLAPS and fired - firings[-FLAPS] <= OF * self._policy.window_s + READ_S
+        if may_flap and self._policy.has_windows:
+            return False
         cleared = self._firings.last_cleared(fired)
         around = ROUNDS_AROUND + self._in_a_row + math.ceil(self._policy.grace_s / self._policy.interval_s)
         first = max(0, bisect_left(self._rounds, fired, key=lambda one: one.boot) - around)
@@ -258,8 +264,11 @@ def judge_endpoints(
 
     shared = {name: one for name, one in policies.items() if one.has_windows and one.window_s == rule.window_s}
     grace_s = max((policy.grace_s for policy in shared.values()), default=rule.grace_s)
-    shares = Shares(rule._replace(grace_s=grace_s), (probe for name in shared for probe in own[name]), alarms)
     together = Firings(REGIONAL, told)
+    # The changes of one look have the same time, and the alarm of all is the last to be decided.
+    while_on = [change for change in told if together.is_on(change.boot - SAME_LOOK_S)]
+    forgetting = {name: Firings(rule.prefix + name, while_on) for name in shared}
+    shares = Shares(rule._replace(grace_s=grace_s), (probe for name in shared for probe in own[name]), forgetting)
     mistakes = _mistakes_of_all(rule._replace(outage_s=OUTAGE_S), probes, shares, together, endpoints.values(), until)
     findings = together.first_of(mistakes, start_boot_s)
     for name, endpoint in endpoints.items():

@@ -54,6 +54,7 @@ def turns(results, policy=None, every_s=1):
         (".xxx...", ["+3", "-6"]),
         (".xxx..x..xxx..x", ["+3"]),
         (".xxxx.xxxx...", ["+3", "-12"]),
+        (".xxx..." * 5 + "." * 27, ["+3", "-6", "+10", "-13", "+17", "-61"]),
         ("x.x.x.xxx" + "." * 30, ["+8", "-38"]),
     ],
 )
@@ -78,6 +79,50 @@ def test_an_answer_that_times_out_after_later_ones_have_come_counts_at_its_own_t
     for sent, good in [(1, True), (3, True), (5, True), (0, False), (2, False), (4, False)]:
         health.take(probe_of("a", sent, good), counts=True)
         assert health.look(6) is None
+
+
+def test_an_outage_that_begins_within_a_round_fires_it_after_half_a_minute():
+    health = Health("a", Policy(60, 300, 3, steps=3), 0.0, 0.9)
+    for sent, op, good in [(0, "write", True), (1, "read", False), (60, "write", False)]:
+        health.take(probe_of("a", sent, good, op=op), counts=True)
+    assert health.look(61).is_on
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_stray_errors_of_many_steps_neither_keep_it_on_nor_move_its_times(seed):
+    health, rng, courses = Health("a", Policy(1, 300, 3, steps=7), 0.0, 0.9), Random(seed), []
+    for second in range(700):
+        for step in range(7):
+            good = not 600 <= second < 660 and rng.random() > 0.02
+            health.take(probe_of("a", second + step / 100, good, op=str(step)), counts=True)
+        if (turn := health.look(second + 0.9)) and not turn.is_on:
+            courses.append(turn.course)
+    assert courses == [pytest.approx((600, 660, False), abs=2)]
+
+
+def test_flapping_fires_the_alarm_of_all_where_the_endpoints_own_are_disabled(monitor):
+    monitor.write("a", "b")
+    monitor.start({"disable": ["cfa-endpoint-*"], "rules": [{"alert": "dead", "availability": {"threshold": 0.01}}]})
+    pages = [page for _ in range(10) for page in (*monitor.play(40, "a"), *monitor.play(80))]
+    assert pages == ["cfa-availability fired"]
+
+
+def test_an_endpoint_in_maintenance_does_not_keep_the_alarm_of_all_on(monitor):
+    start = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(monitor.now))
+    monitor.write("a", "b", maintenance=[{"endpoints": ["a"], "start": start, "duration": "2h"}])
+    monitor.start()
+    assert "cfa-availability fired" in monitor.play(600, "a", "b")
+    assert "cfa-availability cleared" in monitor.play(60, "a")
+
+
+def test_an_outage_that_ends_while_the_monitor_is_off_ends_where_the_watching_did(monitor):
+    monitor.start()
+    monitor.play(200, "a")
+    monitor.stop()
+    left, monitor.now = monitor.now, monitor.now + 7200
+    monitor.start()
+    assert monitor.play(60) == CLEARED
+    assert read_incidents(monitor.records, "a")[0].ended == pytest.approx(left, abs=10)
 
 
 @pytest.mark.parametrize(("failing", "fires"), [(["read"] * 3, True), (["read", "write", "read"], False)])

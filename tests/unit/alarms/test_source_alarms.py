@@ -136,6 +136,44 @@ def test_a_route_that_stays_broken_after_that_outage_gets_its_message_and_so_doe
     assert "customers of /pay and /cart fail" in monitor.latest[0].why
 
 
+@pytest.mark.parametrize("order", [1, -1], ids=["route first", "endpoint first"])
+def test_an_outage_that_only_begins_at_the_same_time_gets_its_own_message(monitor, order):
+    monitor.write("shop", "mail", sources=[WEB])
+    monitor.start()
+    messages = monitor.chat()
+    serve(monitor, *["/pay"] * (order == 1))
+    monitor.play(80, *["mail"] * (order == -1))
+    serve(monitor, "/pay")
+    monitor.play(120, "mail")
+    assert messages == [PAY_FIRED, ["cfa-endpoint-mail fired"]][::order]
+
+
+def test_a_rare_routes_incident_ends_with_its_last_error_and_its_alarm_soon_after(monitor):
+    monitor.start()
+    serve(monitor, "/pay", every_s=30)
+    began = monitor.now
+    assert monitor.play(240) == PAY_FIRED  # by the first six errors; the seventh is in no bad window
+    serve(monitor, every_s=30)
+    assert monitor.play(120) == PAY_CLEARED
+    assert read_incidents(monitor.records)[0].ended == pytest.approx(began + 7 * 30, abs=10)
+
+
+def test_a_burn_rate_has_the_times_of_the_failures(monitor):
+    monitor.write("a", sources=[WEB | {"alarms": False}])
+    objective = {"name": "paying", "source": "web", "route": ["/pay"], "target": 0.999}
+    rule = {"alert": "burn", "burn-rate": {"objective": "paying", "threshold": 14.4}}
+    monitor.start({"objectives": [objective], "rules": [rule]})
+    serve(monitor)
+    monitor.play(1800)
+    began = monitor.now
+    serve(monitor, "/pay")
+    monitor.play(90)
+    serve(monitor)
+    monitor.play(900)
+    (incident,) = read_incidents(monitor.records)
+    assert (incident.began, incident.ended) == pytest.approx((began, began + 90), abs=10)
+
+
 def test_the_routers_count_no_error_but_clients_get_no_answer(monitor):
     routers = {"name": "routers", "routers": ["http://127.0.0.1:9"]}
     monitor.write("a", sources=[routers, {"name": "clients", "histories": "runs", "alarms": True}])
@@ -151,6 +189,12 @@ def test_canaries_that_fail_alone_say_so(monitor):
     serve(monitor)
     assert monitor.play(40, "a") == ["cfa-endpoint-a fired"]
     assert monitor.latest[0].why.endswith("the canaries fail, but source web counts no error")
+
+
+def test_a_source_without_requests_does_not_speak_against_the_canaries(monitor):
+    monitor.start()
+    monitor.play(40, "a")
+    assert monitor.latest[0].why.endswith("source web counts no request at present")
 
 
 def test_the_canaries_table_is_no_customers(monitor):

@@ -111,6 +111,14 @@ def test_late_lines_are_kept_apart_by_their_own_time(site: Site) -> None:
     assert (counts.unanswered, counts.earlier[block_of(NOW - 301)].unanswered) == (0, 1)
 
 
+def test_what_was_logged_while_nobody_watched_is_history(site: Site) -> None:
+    site.restart(site.count(line(at=NOW - 90), at=NOW - 90).position)
+    counts = site.count(line(500, at=NOW - 60), line(at=NOW - 5))
+    assert counts == {CART: Requests(ok=1)}
+    assert counts.earlier == {block_of(NOW - 60): {CART: Requests(server_error=1)}}
+    assert site.count(line(500, at=NOW - 60)) == {CART: Requests(server_error=1)}  # from the server's buffer
+
+
 def test_a_backlog_comes_in_portions_each_with_its_position(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(source, "COUNT_S", 0)
     monkeypatch.setattr(files, "CHUNK_BYTES", 10 * len(line()))

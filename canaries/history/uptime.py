@@ -21,7 +21,9 @@ from canaries.history.series import COARSE_S, KEPT_S, Uptime, block_of, timed_fr
 DAY_S: Final = 86400
 DAYS: Final = round(KEPT_S / DAY_S)
 SETTLED_S: Final = 3 * COARSE_S
-"""A period that ended so long ago gets no more windows."""
+"""Five minutes that ended so long ago get no more windows, but for the late results of places."""
+REVISE_S: Final = 600.0
+"""So often, the last day is read again for such results."""
 
 # CROSS JOIN keeps SQLite from choosing the table as the outer loop.
 _ROWS: Final = """
@@ -63,47 +65,60 @@ def copy_endpoint(series: Path, name: str, now: float, scratch: sqlite3.Connecti
         scratch.execute(f"CREATE TABLE main.{table} AS {_rows(table, 'stored.*')}", values)
 
 
-class DailyUptime:
-    """The uptime of some endpoints by UTC day. After the first time, only the newest periods are read."""
+class UptimeByPeriod:
+    """The uptime of some endpoints in the last ``count`` periods, by default UTC days.
 
-    def __init__(self, series: Path) -> None:
+    After the first time, only what is new is read.
+    """
+
+    def __init__(self, series: Path, period_s: int = DAY_S, count: int = DAYS) -> None:
+        self.period_s = period_s
         self.timed_from = math.inf
-        """Before the five minutes that end then, only probes were counted: each period is taken as watched."""
+        """Before the five minutes that end then, only probes were counted: these are taken as watched."""
         self._series = series
+        self._count = count
         self._settled: dict[str, dict[int, Uptime]] = {}
-        self._settled_until = 0.0
+        self._settled_until = self._revised = 0.0
         self._recent: dict[str, dict[int, Uptime]] = {}
 
-    def of(self, name: str, day: int) -> Uptime:
-        """That of an endpoint on a day, which is counted from 1970."""
-        settled = self._settled.get(name, {}).get(day) or Uptime()
-        recent = self._recent.get(name, {}).get(day) or Uptime()
+    def of(self, name: str, period: int) -> Uptime:
+        """That of an endpoint in a period, which is counted from 1970."""
+        settled = self._settled.get(name, {}).get(period) or Uptime()
+        recent = self._recent.get(name, {}).get(period)
+        if recent is None:
+            return settled
         return Uptime(settled.watched_s + recent.watched_s, settled.lost_s + recent.lost_s)
 
     def catch_up(self, names: set[str], now: float) -> None:
         """Read what is new. Raises :class:`sqlite3.Error`, and then keeps the figures as they were."""
-        first_day = int(now // DAY_S) - DAYS + 1
-        oldest, until = first_day * DAY_S, block_of(now) - SETTLED_S
+        first = int(now // self.period_s) - self._count + 1
+        oldest, until = first * self.period_s, block_of(now) - SETTLED_S
         known = names & self._settled.keys()
         if until < self._settled_until:  # the clock was set back
             known = set()
+        kept_until = self._settled_until
+        is_revision = abs(now - self._revised) >= REVISE_S
+        if is_revision:
+            kept_until = min(kept_until, now - DAY_S) // self.period_s * self.period_s
         with scratch_database() as db:
             attach(db, self._series)
             self.timed_from = timed_from(db)
             settled = self._read(db, names - known, oldest, until)
-            settled |= self._read(db, known, max(oldest, self._settled_until), until)
+            settled |= self._read(db, known, max(oldest, kept_until), until)
             self._recent = self._read(db, names, until, block_of(now))
         for name in known:
-            for day, uptime in self._settled[name].items():
-                if day >= first_day:
-                    settled[name][day].add(uptime.watched_s, uptime.lost_s)
+            for period, uptime in self._settled[name].items():
+                if oldest <= period * self.period_s < kept_until:
+                    settled[name][period].add(uptime.watched_s, uptime.lost_s)
         self._settled, self._settled_until = settled, until
+        if is_revision:
+            self._revised = now
 
     def _read(
         self, db: sqlite3.Connection, names: Collection[str], begin: float, end: float
     ) -> dict[str, dict[int, Uptime]]:
         uptimes: dict[str, dict[int, Uptime]] = {name: defaultdict(Uptime) for name in names}
-        counted_until = self.timed_from - COARSE_S
+        counted_until, length_s = self.timed_from - COARSE_S, self.period_s
         chosen = {"canary": CANARY, "names": json.dumps(list(names))}
         for query, since, until in (
             (_COUNTED, begin, min(end, counted_until)),
@@ -111,9 +126,9 @@ class DailyUptime:
         ):
             if not names or since >= until:
                 continue
-            # Day by day, so that SQLite has little to sort.
-            for day in range(int(since // DAY_S), int(until // DAY_S) + 1):
-                period = {"begin": max(since, day * DAY_S), "end": min(until, (day + 1) * DAY_S)}
-                for name, watched_s, lost_s in db.execute(query, period | chosen):
-                    uptimes[name][day].add(watched_s, lost_s)
+            # Period by period, so that SQLite has little to sort.
+            for period in range(int(since // length_s), int(until // length_s) + 1):
+                times = {"begin": max(since, period * length_s), "end": min(until, (period + 1) * length_s)}
+                for name, watched_s, lost_s in db.execute(query, times | chosen):
+                    uptimes[name][period].add(watched_s, lost_s)
         return uptimes

@@ -14,9 +14,11 @@ import msgspec
 
 from canaries.alarms.watchdog import MISSED
 from canaries.config import UNRECORDED
+from canaries.history.actions import Action, read_actions
 from canaries.history.catalog import FILE, Catalog
 from canaries.history.incidents import FAILURES_KEPT, FailedProbe, Incident, Incidents
 from canaries.monitor.canary_run import CanaryRun
+from canaries.status.notes import standing_notes
 from canaries.watch.file import StatusSettings
 from reports.rundir import Probe
 from reports.rundir.layout import replace_file
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     from canaries.status.page import StatusPage
 
 FAILURES_S: Final = 5.0
+NOTES_S: Final = 1.0
 STATUS_S: Final = 30.0
 ANSWER_S: Final = 60.0
 """A right answer counts for so much longer than a few intervals. By then an outage has fired its alarm."""
@@ -45,7 +48,8 @@ class Publisher:
         self._failures: dict[str, deque[FailedProbe]] = defaultdict(lambda: deque(maxlen=FAILURES_KEPT))
         self._answered: dict[str, float] = {}
         """When each endpoint last gave a right answer, if that was lately."""
-        self._failures_at = self._status_at = 0.0
+        self._notes: list[Action] = []
+        self._failures_at = self._notes_at = self._status_at = 0.0
         self._settings: StatusSettings | None = None
         self._page: StatusPage | None = None
         self._shown: object = None
@@ -87,7 +91,10 @@ class Publisher:
             if (sent := self._answered.get(entry.name, 0.0)) > now - ANSWER_S - MISSED * entry.interval_s
         }
         answering = set(self._answered)
-        shown = (catalog, firing, answering, [period.covers(now) for period in catalog.quiet])
+        if self._page is not None and abs(now - self._notes_at) >= NOTES_S:
+            self._notes_at = now
+            self._notes = standing_notes(read_actions(self._directory), now)
+        shown = (catalog, firing, answering, self._notes, [period.covers(now) for period in catalog.quiet])
         is_due = shown != self._shown or abs(now - self._status_at) >= STATUS_S
         if self._page is not None and self._writing is None and is_due:
             self._shown, self._status_at = shown, now

@@ -1,6 +1,6 @@
 """Writes the public status page, which shows customers the health of the watched endpoints.
 
-Of the user's words, the template gets only titles and groups, so it can leak no others.
+Of the user's words, the template gets only titles, groups and the texts of notes, so it can leak no others.
 """
 
 from __future__ import annotations
@@ -10,16 +10,20 @@ import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from canaries.alarms.watchdog import SILENT
+from canaries.history.actions import Action, read_actions
 from canaries.history.catalog import Catalog, Entry
 from canaries.history.incidents import Incident, read_incidents
 from canaries.history.series import KEPT_S, Uptime
-from canaries.history.uptime import DAY_S, DAYS, DailyUptime
+from canaries.history.uptime import DAY_S, DAYS, UptimeByPeriod
+from canaries.status.files import publish, publish_page
+from canaries.status.notes import SHOWN_S, standing_notes
 from reports.phrases import percent, shortened, span
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
@@ -45,6 +49,13 @@ class Day(NamedTuple):
     watched_s: float | None
 
 
+class Note(NamedTuple):
+    """What customers see of a note: not its author."""
+
+    at: float
+    text: str
+
+
 class StatusPage:
     """Writes the public status page of the watched endpoints, as static files in ``directory``.
 
@@ -55,7 +66,7 @@ class StatusPage:
         self._directory = directory
         self._title = title
         self._records = records
-        self._uptime = DailyUptime(records / "series.sqlite")
+        self._uptime = UptimeByPeriod(records / "series.sqlite")
         environment = Environment(
             loader=FileSystemLoader(TEMPLATES), autoescape=True, undefined=StrictUndefined, trim_blocks=True
         )
@@ -72,11 +83,16 @@ class StatusPage:
         with suppress(sqlite3.Error):  # an outage must be published even without the series
             self._uptime.catch_up(set(titles), now)
         states = self._states(public, catalog, firing, answering, now)
-        groups = defaultdict(list)
-        for entry in public:
-            groups[entry.group].append({"title": entry.title, "state": states[entry.name], **self._days(entry, now)})
         incidents = [incident for incident in firing if states.get(incident.endpoint) != "maintenance"]
         incidents += [incident for incident in read_incidents(self._records, since=now - KEPT_S) if incident.cleared]
+        incident_rows = _incident_rows(incidents, titles)
+        maintenance_rows = _maintenance_rows(catalog, titles, now)
+        notes = standing_notes(read_actions(self._records), now)
+        loose_notes = _attach(notes, [*incident_rows, *maintenance_rows], now)
+        groups = defaultdict(list)
+        for entry in public:
+            service = {"title": entry.title, "state": states[entry.name], "notes": loose_notes[entry.name]}
+            groups[entry.group].append(service | self._days(entry, now))
         worst = _worst(list(states.values()))
         page = self._template.render(
             title=self._title,
@@ -84,13 +100,14 @@ class StatusPage:
             state=worst,
             headline=HEADLINES[worst],
             groups=groups,
-            incidents=_incident_rows(incidents, titles),
-            maintenance=_maintenance_rows(catalog, titles, now),
+            notes=loose_notes[""],
+            incidents=incident_rows[:INCIDENTS_MAX],
+            maintenance=maintenance_rows,
         )
         # Files of their own, since a web server's content security policy may forbid inline styles and scripts.
         for name in ("status.css", "status.js"):
-            _publish(self._directory / name, (TEMPLATES / name).read_bytes())
-        _publish(self._directory / "index.html", page.encode(errors="replace"))
+            publish(self._directory / name, (TEMPLATES / name).read_bytes())
+        publish_page(self._directory / "index.html", page.encode(errors="replace"))
 
     def _states(
         self,
@@ -154,9 +171,32 @@ def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> 
         if incident.topic == "latency" and any(_explains(outage, incident) for outage in outages[incident.endpoint]):
             continue
         key = (incident.ended is None, incident.began // SAME_TIME_S, (incident.ended or 0) // SAME_TIME_S, state)
-        row = rows.setdefault(key, {"state": state, "begin": incident.began, "end": incident.ended, "titles": set()})
-        row["titles"].add(titles[incident.endpoint])
-    return [rows[key] for key in sorted(rows, reverse=True)[:INCIDENTS_MAX]]
+        row = rows.setdefault(key, _row(state, incident.began, incident.ended, {}))
+        row["titles"][incident.endpoint] = titles[incident.endpoint]
+    return [rows[key] for key in sorted(rows, reverse=True)]
+
+
+def _row(state: str, begin: float, end: float | None, titles: dict[str, str]) -> dict[str, Any]:
+    """An incident or a maintenance. ``titles`` are by endpoint."""
+    return {"state": state, "begin": begin, "end": end, "titles": titles, "notes": []}
+
+
+def _attach(notes: Sequence[Action], rows: Sequence[dict[str, Any]], now: float) -> dict[str, list[Note]]:
+    """Add each note to the row of its endpoint that was open at its time, or else was the latest.
+
+    Returns the recent ones that have no such row, by their subject.
+    """
+    loose = defaultdict(list)
+    for action in notes:
+        note = Note(action.at, action.text)
+        begun = [row for row in rows if action.subject in row["titles"] and row["begin"] <= note.at]
+        still_open = [row for row in begun if row["end"] is None or row["end"] >= note.at]
+        if begun:
+            latest = max(still_open or begun, key=itemgetter("begin"))
+            latest["notes"].append(note)
+        elif now - note.at < SHOWN_S:
+            loose[action.subject].append(note)
+    return loose
 
 
 def _explains(outage: Incident, slowness: Incident) -> bool:
@@ -172,23 +212,11 @@ def _explains(outage: Incident, slowness: Incident) -> bool:
 def _maintenance_rows(catalog: Catalog, titles: Mapping[str, str], now: float) -> list[dict[str, Any]]:
     rows = []
     for period in catalog.quiet:
-        affected = {titles[name] for name in period.endpoints if name in titles}
+        affected = {name: titles[name] for name in period.endpoints if name in titles}
         if period.kind == "maintenance" and period.end > now and affected:
-            rows.append({"state": "maintenance", "begin": period.begin, "end": period.end, "titles": affected})
+            rows.append(_row("maintenance", period.begin, period.end, affected))
     return rows
 
 
 def _utc(wall: float, pattern: str = "%d %b %Y, %H:%M UTC") -> str:
     return time.strftime(pattern, time.gmtime(wall))
-
-
-def _publish(path: Path, content: bytes) -> None:
-    """Replace a file atomically. A web server is another user, so the modes do not depend on the umask."""
-    for directory in reversed(path.parents):
-        if not directory.exists():
-            directory.mkdir()
-            directory.chmod(0o755)
-    draft = path.with_name(f".{path.name}.new")
-    draft.write_bytes(content)
-    draft.chmod(0o644)
-    draft.replace(path)

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import time
+from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from canaries.alarms.watchdog import SILENT
+from canaries.history.actions import Action, record_action
 from canaries.history.catalog import Entry, QuietPeriod
-from canaries.history.incidents import Incident
-from canaries.history.series import Uptime
-from canaries.history.uptime import DAY_S, DailyUptime
+from canaries.history.incidents import Incident, Incidents
+from canaries.history.series import Series, Uptime
+from canaries.history.uptime import DAY_S, REVISE_S, UptimeByPeriod
 from canaries.status.page import StatusPage
 from tests.helpers.monitored import Monitored
 
@@ -40,7 +45,7 @@ def test_each_state_is_published_without_anything_private(tmp_path: Path) -> Non
     for kind, expected in (("silence", "outage"), ("maintenance", "maintenance")):
         run.watch(entries, QuietPeriod(kind=kind, begin=now, end=now + 9, endpoints=("secret", "b"), reason="secret"))
         assert state(outage) == expected
-    assert [path.stat().st_mode & 0o777 for path in (site, *site.iterdir())] == [0o755, 0o644, 0o644, 0o644]
+    assert [path.stat().st_mode & 0o777 for path in (site, *site.iterdir())] == [0o755, *[0o644] * 4]
 
 
 def test_an_outage_is_not_listed_again_as_slowness(tmp_path: Path) -> None:
@@ -58,7 +63,7 @@ def test_an_outage_is_not_listed_again_as_slowness(tmp_path: Path) -> None:
 
 def test_each_period_of_an_earlier_release_counts_once_and_on_its_day(tmp_path: Path) -> None:
     run = Monitored(tmp_path, [])
-    uptime, midnight = DailyUptime(run.records / "series.sqlite"), 20_000 * DAY_S
+    uptime, midnight = UptimeByPeriod(run.records / "series.sqlite"), 20_000 * DAY_S
     for now in range(midnight - 1999, midnight + 2000, 200):
         run.store(now, a=True, b=False)
         uptime.catch_up({"a"}, now)
@@ -66,3 +71,57 @@ def test_each_period_of_an_earlier_release_counts_once_and_on_its_day(tmp_path: 
     uptime.catch_up({"a", "b"}, now)
     days = [uptime.of(name, day) for name in "ab" for day in (19_999, 20_000)]
     assert days == [Uptime(2100, 0), Uptime(2100, 0), Uptime(2100, 2100), Uptime(2100, 2100)]
+
+
+def test_late_results_correct_a_day_that_was_settled(tmp_path: Path) -> None:
+    now = 20_000 * DAY_S + 7200
+    uptime = UptimeByPeriod(tmp_path / "series.sqlite")
+    with closing(Series(tmp_path / "series.sqlite")) as series:
+        series.add_uptime({(now - 3 * DAY_S, "a"): Uptime(300, 1), (now - 3600, "a"): Uptime(300, 0)})
+        uptime.catch_up({"a"}, now)
+        series.add_uptime({(now - 3300, "a"): Uptime(300, 120)})
+    uptime.catch_up({"a"}, now + REVISE_S)
+    assert [uptime.of("a", day) for day in (19_997, 20_000)] == [Uptime(300, 1), Uptime(600, 120)]
+
+
+def test_a_note_stands_with_its_incident_as_text_and_without_its_author(tmp_path: Path) -> None:
+    entries = [Entry(name="a", title="Shop", public=True), Entry(name="private")]
+    run, now = Monitored(tmp_path, entries), time.time()
+    outage = Incident("a", now - 60, "down", "availability", "critical", "")
+    with closing(Incidents(run.records)) as incidents:
+        incidents.add_alarm(outage._replace(fired=now - 900, cleared=now - 600))
+    notes = [(500, "a", "AFTERWARDS"), (30, "a", "<u>MEANWHILE"), (20, "", "GENERAL"), (10, "private", "secret")]
+    for ago_s, subject, text in notes:
+        record_action(run.records, Action(now - ago_s, "secret", "note", subject, text))
+
+    def order(at: float) -> list[str]:
+        StatusPage(tmp_path, "Acme", run.records).write(run.catalog, [outage], (), at)
+        text = (tmp_path / "index.html").read_text()
+        assert "secret" not in text
+        assert "<u>" not in text
+        marks = ["GENERAL", "Open incidents", "MEANWHILE", "Past incidents", "AFTERWARDS"]
+        return sorted((mark for mark in marks if mark in text), key=text.index)
+
+    assert order(now) == ["GENERAL", "Open incidents", "MEANWHILE", "Past incidents", "AFTERWARDS"]
+    record_action(run.records, Action(now, "secret", "note", "a"))
+    assert order(now) == ["GENERAL", "Open incidents", "Past incidents"]
+    assert order(now + DAY_S) == ["Open incidents", "Past incidents"]
+
+
+def test_a_full_disk_keeps_neither_an_outage_nor_its_end_from_the_page(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run, now = Monitored(tmp_path, [Entry(name="a", title="Shop", public=True)]), time.time()
+    page = StatusPage(tmp_path / "site", "Acme", run.records)
+    page.write(run.catalog, [], ["a"], now)
+
+    def refuse(path: Path, content: bytes) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(Path, "write_bytes", refuse)
+    outage = Incident("a", now, "down", "availability", "critical", "")
+    for firing, state in (([outage], "outage"), ([], "operational"), ([outage], "outage")):
+        page.write(run.catalog, firing, ["a"], now)
+        text = (tmp_path / "site/index.html").read_text()
+        assert f"banner current {state}" in text
+        assert text.count("</html>") == 1

@@ -105,7 +105,7 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
     if endpoints is not None and (state.probes or endpoints.problems):
         return of_endpoints(state, endpoints)
     firing, faults = state.firing(), state.active_faults()
-    causes = "; ".join(struck(state, fault) for fault in faults[:3])
+    causes = "; ".join(struck(state, fault) for fault in faults[:3]) or full_disks(state)
     if state.incident in ENDINGS:
         return Banner(*ENDINGS[state.incident], "The data is being checked, and the verdict follows.")
     if state.is_of_own_system:
@@ -306,9 +306,21 @@ def struck(state: PageState, fault: ShownFault) -> str:
     return f"{said[:1].upper()}{said[1:]}"
 
 
+def full_disks(state: PageState) -> str:
+    """A capitalized clause that names the nodes whose disks are full; empty if there are none."""
+    if not state.full_disks:
+        return ""
+    if len(state.full_disks) == 1:
+        return f"The disk of {state.full_disks[0]} is full"
+    return f"The disks of {shortened(state.full_disks)} are full"
+
+
 def unalarmed(state: PageState, lately: Lately) -> Banner:
     """Build the dashboard's banner for when no alarm is firing and no fault is active; it may still be a warning."""
     window, each, when = lately.window, each_of(state), f"in the last {lately.said}"
+    if state.full_disks:
+        answers = f"{shown(window.overall())} right answers to all canaries {when}."
+        return Banner("warn", "Degraded", f"{full_disks(state)}.", f"{answers} No alarm is on.")
     if silent := sorted(state.trouble.silent(each, state.windows_boot_s).values()):
         more = f"; {len(silent) - 3} more are silent" if len(silent) > 3 else ""
         return Banner("warn", "Degraded", sentence("; ".join(silent[:3]) + more), "No alarm is on yet.")

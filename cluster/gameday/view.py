@@ -26,6 +26,8 @@ class ClusterView(View):
     """Drained nodes, as last reported by the control plane."""
     log_replicas: tuple[tuple[str, str], ...] = ()
     """The group and the node of each log replica that answers."""
+    full_disks: tuple[str, ...] = ()
+    """Nodes that have no room for more data, whether or not they are still in service."""
 
     def holders(self) -> dict[str, tuple[tuple[str, ...], tuple[str, ...]]]:
         """The nodes of each group's storage replicas, and those of its log replicas."""

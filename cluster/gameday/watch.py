@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from blackstart.nodes import GroupView
 from chaos.engine.view import WatchedGroup
+from cluster.core.capacity.room import TO_RETURN
 from cluster.gameday.lost_replicas import LostReplicas
 from cluster.gameday.view import EMPTY, SYSTEM, ClusterView
 from reports.rundir.events import Emit
@@ -133,9 +134,10 @@ class Memory:
         shown = tuple(group for group in groups if group.whole or group.view.group not in self._being_created)
         lost = self._lost.find(answers, reports, has_all_answers=roles.keys() <= answers.keys())
         idle = frozenset(node for node, _ in aside)
+        full_disks = tuple(node for node in sorted(answers) if _has_full_disk(answers[node]))
         return ClusterView(
             frozenset(answers), shown, tuple(aside), split, self._heat, self._drained, tuple(sorted(logs)),
-            lost=lost, out_of_service=idle,
+            lost=lost, out_of_service=idle, full_disks=full_disks,
         )  # fmt: skip
 
     def _follow_splits(self, reports: dict[str, list[tuple[str, Mapping[str, Any]]]]) -> tuple[str, ...]:
@@ -207,6 +209,13 @@ class Memory:
         # A voter is durable once it has what the group had committed by the round before this one.
         behind = [voter for voter in view.voters if commits[voter] < self.committed.get(name, 0)]
         return f"{', '.join(behind)} {BEHIND}" if behind else ""
+
+
+def _has_full_disk(status: Mapping[str, Any]) -> bool:
+    if not status.get("disk_trouble"):
+        return bool(status.get("disk_full"))
+    # A node that is out of service reports nothing but the figures of its disk.
+    return (status.get("disk_free_bytes") or 0) < TO_RETURN * (status.get("disk_bytes") or 0)
 
 
 def _leader(reports: Sequence[tuple[str, Mapping[str, Any]]]) -> str | None:
@@ -351,6 +360,8 @@ def tell(emit: Emit, before: ClusterView, after: ClusterView) -> None:
         emit("split", group=name)
     if after.drained != before.drained:
         emit("drained", nodes=list(after.drained))
+    if after.full_disks != before.full_disks:
+        emit("full-disks", nodes=list(after.full_disks))
     if after.heat != before.heat:
         emit("heat", **after.heat or {})
     old = {group.view.group: group.view.leader for group in before.groups}

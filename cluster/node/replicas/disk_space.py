@@ -202,11 +202,11 @@ class DiskSpace:
         """Whether a node has no room for more data, as far as is known here."""
         return node in self.reports and bool(self.reports[node].refusing)
 
-    def status(self) -> dict[str, str]:
-        """Why a group that is led here refuses writes, for the node's ``status``; empty if none does."""
+    def status(self) -> dict[str, str | bool]:
+        """For the node's ``status``: whether its disk is full, and why a group that it leads refuses writes, if so."""
         shortages = [replica.proposer.shortage for replica in self._host.replicas.values() if replica.leading]
         worst = max(filter(None, shortages), default=None)
-        return {"refusing_writes": "" if worst is None else worst.why}
+        return {"refusing_writes": "" if worst is None else worst.why, "disk_full": self.is_full(self._host.name)}
 
 
 def _levels(report: DiskReport) -> tuple[Refusing, Refusing]:

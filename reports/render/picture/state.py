@@ -144,6 +144,8 @@ class SystemState:
     redundancy: list[tuple[float, int, int]] = field(default_factory=list)
     """When it changed: time, groups, groups below."""
     drained: list[str] = field(default_factory=list)
+    full_disks: list[str] = field(default_factory=list)
+    """The nodes that say so of themselves."""
     answered_s: dict[str, float] = field(default_factory=dict)
     """By the endpoint's zone, as is the next: when it last gave any answer, be it an error."""
     errors: dict[str, tuple[float, str]] = field(default_factory=dict)
@@ -171,6 +173,7 @@ class SystemState:
         if event["state"] == "begin":
             # The same directory may go on with canaries that were started again.
             self.up, self.first_up, self.drained = {}, set(), []
+            self.full_disks = []
 
     def _on_canaries(self, t: float, event: Mapping[str, Any]) -> None:
         self.canaries_ended = event["state"] == "end"
@@ -235,6 +238,9 @@ class SystemState:
 
     def _on_drained(self, t: float, event: Mapping[str, Any]) -> None:
         self.drained = [str(node) for node in event["nodes"]]
+
+    def _on_full_disks(self, t: float, event: Mapping[str, Any]) -> None:
+        self.full_disks = [str(node) for node in event["nodes"]]
 
     def _on_node_added(self, t: float, event: Mapping[str, Any]) -> None:
         node = NodeInfo(name=str(event["node"]), role=str(event["role"]), az=str(event["az"]), rack=str(event["rack"]))
@@ -323,6 +329,7 @@ _HANDLERS = {
     "corruption": SystemState._on_corruption,
     "split": SystemState._on_split,
     "drained": SystemState._on_drained,
+    "full-disks": SystemState._on_full_disks,
     "node": SystemState._on_node,
     "node-added": SystemState._on_node_added,
     "alarm": SystemState._on_alarm,

@@ -181,6 +181,8 @@ class Picture:
     def node(self, node: NodeInfo) -> NodeChip:
         word, mark = self.condition(node)
         is_damaged = word == STRUCK[ROT] or node.name in self._state.damage.values()
+        if not word and node.name in self._state.full_disks:
+            word, mark = STRUCK["disk-full"], "cut"
         if not word and is_damaged:
             word = STRUCK[ROT]
         if not word and node.name in self._state.drained:

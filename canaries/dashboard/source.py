@@ -5,6 +5,7 @@ Anything may be missing, torn, damaged or new at any moment. What cannot be read
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -15,6 +16,7 @@ import msgspec
 
 from canaries.config import OWNER, UNRECORDED
 from canaries.dashboard.metrics import FollowedMetrics
+from canaries.dashboard.own_monitor import Monitor, OwnMonitor
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import FileSigns, kind_of, zones_of
 from canaries.dashboard.zones import CARDS_MAX
@@ -245,19 +247,29 @@ class Follower:
 
 
 class ShownRun:
-    """Selects and follows the run that the dashboard shows: ``run``, or else the latest one under ``runs``.
+    """Selects and follows the run that the dashboard shows: ``run``, or else its monitor or game day under ``runs``.
 
+    A running monitor with a watch file keeps the page, unless it ``prefers_game_days``.
     ``cluster`` limits it to the runs of one cluster. Only with ``sees_secrets`` does it show a hidden drill's plan.
     """
 
     def __init__(
-        self, runs: Path | None, run: Path | None = None, cluster: str | None = None, *, sees_secrets: bool = False
+        self,
+        runs: Path | None,
+        run: Path | None = None,
+        cluster: str | None = None,
+        *,
+        sees_secrets: bool = False,
+        prefers_game_days: bool = False,
     ) -> None:
         self.runs = runs if run is None else None
         self.cluster = cluster
         self.metrics = FollowedMetrics()
         self.follower: Follower | None = None
         self._sees_secrets = sees_secrets
+        self._prefers_game_days = prefers_game_days
+        self._own_monitor = OwnMonitor()
+        self._watch_files: dict[Path, str | None] = {}
         self._known: set[str] = set()
         self._find_at = 0.0
         if run is not None:
@@ -287,6 +299,30 @@ class ShownRun:
 
     def _find(self, runs: Path) -> None:
         there = [path for path in run_directories(runs) if self._ours(path)]
+        monitors = self._monitors(there)
+        own = self._own_monitor.choose(monitors.values())
+        others = {path for path, monitor in monitors.items() if monitor != own}
+        shown = self.follower and self.follower.path
+        if own is not None and (shown in others or self._keeps_page(own)):
+            if shown != runs / own.directory:
+                self.show(runs / own.directory)
+            self._known.update(path.name for path in there)
+        else:
+            self._follow_latest([path for path in there if path not in others])
+
+    def _keeps_page(self, own: Monitor) -> bool:
+        return own.is_running and bool(own.watch_file) and not self._prefers_game_days
+
+    def _monitors(self, there: list[Path]) -> dict[Path, Monitor]:
+        monitors = {}
+        for path in there:
+            if path not in self._watch_files:
+                self._watch_files[path] = _watch_file_of(path)
+            if (watch_file := self._watch_files[path]) is not None:
+                monitors[path] = Monitor(path.name, watch_file, goes_on(path) and not _has_ended(path))
+        return monitors
+
+    def _follow_latest(self, there: list[Path]) -> None:
         fresh = [path for path in there if path.name not in self._known]
         self._known.update(path.name for path in there)
         if (shown := self.follower) is not None:
@@ -338,6 +374,31 @@ def _first_event(path: Path) -> dict[str, Any]:
             return _event(file.readline(1 << 16))
     except (OSError, msgspec.DecodeError):
         return {}
+
+
+def _watch_file_of(path: Path) -> str | None:
+    """The watch file of canaries, which store their plan first. Empty if they have none; None for a game day."""
+    if "-canaries-" not in path.name:
+        return None
+    try:
+        plan = _plan((path / "plan.json").read_bytes())
+    except (OSError, msgspec.DecodeError):
+        return None
+    if "canaries" not in plan.tags:
+        return None
+    return str(plan.extra.get("watch_file") or "")
+
+
+def _has_ended(path: Path) -> bool:
+    """Whether the last event of canaries is their end."""
+    try:
+        with (path / "events.jsonl").open("rb") as file:
+            size = file.seek(0, os.SEEK_END)
+            file.seek(max(0, size - 1024))
+            event = _event(file.readlines()[-1])
+    except (OSError, IndexError, msgspec.DecodeError):
+        return False
+    return (event.get("event"), event.get("state")) == ("run", "end")
 
 
 def goes_on(path: Path) -> bool:

@@ -53,7 +53,8 @@ def dashboard(
     abort_token = secrets.token_urlsafe(24) if allow_abort else None
     ready = partial(announce, url, abort_token, named or runs, as_json)
     access = Access(token, abort_token, public_url=public_url)
-    page = server_of([Site("", ShownRun(runs, named, cluster), access)], ready)
+    shown = ShownRun(runs, named, cluster, prefers_game_days=allow_abort)
+    page = server_of([Site("", shown, access)], ready)
     # The server re-raises the signal that stopped it; SIGTERM is a normal exit.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt):

@@ -13,7 +13,7 @@ from canaries.alarms.health import Health, Policy
 from canaries.history.catalog import read_catalog
 from canaries.history.incidents import Incident, Incidents, read_incidents
 from canaries.history.series import Series, Uptime
-from canaries.history.uptime import DailyUptime
+from canaries.history.uptime import UptimeByPeriod
 from canaries.monitor.silences import set_silence
 from canaries.notify.bodies import as_alerts, as_json, summary
 from canaries.rules.budget import budgets
@@ -273,7 +273,7 @@ def test_the_counts_of_an_earlier_release_stay_beside_the_uptime(monitor):
     monitor.start()
     monitor.play(900)
     monitor.stop()
-    uptime, day = DailyUptime(monitor.records / "series.sqlite"), int(monitor.now // 86400)
+    uptime, day = UptimeByPeriod(monitor.records / "series.sqlite"), int(monitor.now // 86400)
     uptime.catch_up({"a"}, time.time())
     total = Uptime()
     for part in (uptime.of("a", day - 1), uptime.of("a", day)):

@@ -17,6 +17,7 @@ from reports.rundir.entries import Mark
 
 ABORT_HEADER: Final = "x-abort-token"
 ENTRY_HEADER: Final = "x-entry-token"
+ACTION_HEADER: Final = "x-action-token"
 """Headers of our own: no form can send them, and no script of another site without a permission that we never give."""
 
 
@@ -38,6 +39,8 @@ class Access(NamedTuple):
     """What the ``entry`` token may add to a drill's timeline."""
     public_url: str = ""
     """Where a reverse proxy or a tunnel offers the page."""
+    action: str | None = None
+    """For silences, acknowledgements and notes."""
 
     def admit_reader(self, request: Request) -> None:
         host = request.headers.get("host", "")
@@ -62,6 +65,14 @@ class Access(NamedTuple):
             raise Refused(403, "Another site cannot add to the timeline.")
         if not _matches(request.headers.get(ENTRY_HEADER, ""), self.entry):
             raise Refused(403, "The token for entries is missing or old: use the whole URL, with what follows its #.")
+
+    def admit_action(self, request: Request) -> None:
+        if self.action is None:
+            raise Refused(403, "This dashboard only reads. Start it with --allow-actions.")
+        if not self._is_own_site(request):
+            raise Refused(403, "Another site cannot act on this monitor.")
+        if not _matches(request.headers.get(ACTION_HEADER, ""), self.action):
+            raise Refused(403, "The token for actions is missing or old: use the whole URL, with what follows its #.")
 
     def _is_public(self, host: str) -> bool:
         """Proxies differ in whether they pass the port on."""

@@ -1,7 +1,8 @@
-"""Handles the two write requests of the dashboard: aborting the game day, and adding to a drill's timeline."""
+"""Handles the dashboard's write requests: to abort a game day, add to a drill's timeline, or act on a monitor."""
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from typing import Annotated, Final, TypeVar
 
@@ -9,8 +10,12 @@ import msgspec
 from starlette.requests import Request
 
 from blackstart.errors import InputError
+from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.access import Refused
+from canaries.dashboard.endpoints.acting import FORM, WantedAction, act
+from canaries.dashboard.endpoints.tiles import Problem
 from canaries.dashboard.source import ShownRun
+from canaries.dashboard.words import each_of
 from reports.rundir.entries import Mark, add_entry
 from reports.rundir.playing import abort
 
@@ -67,6 +72,17 @@ async def add_to_shown(request: Request, source: ShownRun, marks: Sequence[Mark]
         raise Refused(400, f"Nothing was added: {error.message}.") from error
     except OSError as error:
         raise Refused(500, f"The timeline cannot be written: {error.strerror}.") from error
+
+
+async def act_on_shown(request: Request, source: ShownRun, problems: Sequence[Problem]) -> None:
+    """Silence, acknowledge one of the ``problems`` that are shown, or write a note. Raises :class:`Refused`."""
+    wanted = await _body_of(request, WantedAction, FORM, ENTRY_BODY_MAX)
+    shown = source.follower
+    if shown is None or shown.state.name != wanted.run:
+        raise Refused(409, "The page now shows another run. Nothing was done.")
+    if each_of(shown.state) == ZONE:
+        raise Refused(409, "Actions are for canaries at endpoints. Nothing was done.")
+    await asyncio.to_thread(act, wanted, shown, problems)
 
 
 async def _body_of(request: Request, kind: type[T], form: str, bytes_max: int) -> T:

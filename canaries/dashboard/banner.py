@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from canaries.alarms.evaluation import ZONE
-from canaries.dashboard.endpoints import RECOVERING, EndpointsView
+from canaries.dashboard.endpoints.tiles import RECOVERING, EndpointsView
 from canaries.dashboard.own_system import DELAY_S, LATELY_S, route_cards
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.seconds import percentile_of
@@ -189,15 +189,15 @@ def _calm(state: PageState) -> str:
 
 def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
     """The banner of canaries at endpoints. Only a critical alarm that pages makes it red."""
-    titles = defaultdict(list)
-    for tile in endpoints.sorted_tiles():
+    tiles, titles = endpoints.sorted_tiles(), defaultdict(list)
+    for tile in tiles:
         titles[tile.tone].append(tile.title)
     if endpoints.problems and endpoints.problems[0].tone == "bad":
         return worst_problem("Alarm", endpoints)
     # An outage that is just beginning matters more than a warning that has been on for days.
-    warned = [tile for tile in endpoints.sorted_tiles() if tile.tone == "warn" and not tile.is_recovering]
+    warned = [tile for tile in tiles if tile.tone == "warn" and not tile.is_recovering]
     if failing := [tile.title for tile in warned if tile.is_failing or tile.share not in (None, 1)]:
-        recovering = [tile.title for tile in endpoints.sorted_tiles() if tile.is_recovering]
+        recovering = [tile.title for tile in tiles if tile.is_recovering]
         more = f"Recovering: {shortened(recovering)}." if recovering else "No critical alarm is on."
         return Banner("warn", "Degraded", f"Probes fail at {shortened(failing)}.", more)
     if state.customers:
@@ -250,7 +250,7 @@ def worst_problem(word: str, endpoints: EndpointsView) -> Banner:
 
 
 def startup_warning(state: PageState) -> Banner:
-    more = f"The alarms panel has {len(state.warnings) - 1} more." if len(state.warnings) > 1 else ""
+    more = f"{counted(len(state.warnings) - 1, 'more warning')} below." if len(state.warnings) > 1 else ""
     return Banner("warn", "Warning", sentence(state.warnings[0]), more)
 
 

@@ -27,11 +27,11 @@ def budget_rows(state: PageState) -> list[dict[str, Any]]:
     each = each_of(state)
     if kind_of(state) == "canaries":
         listed = most_spent(state.budgets, CARDS_MAX)
-        return [budget_row(one, _subject_of(one, each)) for one in listed]
+        return [budget_row(one, subject_of(one, each)) for one in listed]
     return [budget_row(game_day_budget(state), "zones together")] if state.probes else []
 
 
-def _subject_of(budget: ErrorBudget, each: str) -> str:
+def subject_of(budget: ErrorBudget, each: str) -> str:
     if budget.source:
         return f"customers of {budget.az or budget.source}"
     return f"{each} {budget.az}" if budget.az else f"{each}s together"
@@ -58,14 +58,19 @@ def game_day_budget(state: PageState) -> ErrorBudget:
     )
 
 
+def budget_left(budget: ErrorBudget) -> tuple[str, str]:
+    """What is left of a budget: a tone, and the words."""
+    if budget.left is None:
+        return "none", "no data"
+    if budget.left <= 0:
+        return "bad", "used up"
+    tone = "warn" if budget.left < LOW else "good"
+    return tone, f"{math.floor(budget.left * 100)}\u00a0% left"
+
+
 def budget_row(budget: ErrorBudget, where: str) -> dict[str, Any]:
     left, rate = budget.left, budget.burn_rate
-    if left is None:
-        tone, said = "none", "no data"
-    elif left <= 0:
-        tone, said = "bad", "used up"
-    else:
-        tone, said = "warn" if left < LOW else "good", f"{math.floor(left * 100)}\u00a0% left"
+    tone, said = budget_left(budget)
     by_default = any(budget.title == objective.name for objective in DEFAULT)
     return {
         "where": where + reads_only_mark(budget.read_only),

@@ -8,14 +8,12 @@ from itertools import pairwise
 from typing import Final
 
 from canaries.alarms.availability import Place
-from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.recent import lately_of
 from canaries.dashboard.seconds import percentile_of
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import (
     HOUR_S,
     FileSigns,
-    each_of,
     kind_of,
     over,
     place,
@@ -41,7 +39,7 @@ Counts = dict[int, list[int]]
 """Probes sent and answered rightly, by the second."""
 
 
-def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
+def days(stretches: Sequence[StoredStretch]) -> str:
     """Render the last week's hourly availability by zone as chart markup; empty unless the data span three hours."""
     sums: dict[str, dict[int, list[int]]] = {}
     for stretch in stretches:
@@ -58,7 +56,7 @@ def days(stretches: Sequence[StoredStretch], each: str = ZONE) -> str:
     first = last - WEEK_HOURS
     rows = [
         (
-            f"zone {az}" if each == ZONE else az,
+            f"zone {az}",
             [(hour * HOUR_S, share_of([counts.get(hour)])) for hour in range(first, last)],
         )
         for az, counts in sorted(sums.items())
@@ -95,7 +93,7 @@ def drawing(state: PageState, seen: FileSigns) -> str:
         list(state.elections),
         zones,
         visible(alarm_windows(state, now_s), axis),
-        apart=each_of(state) != ZONE or state.is_of_own_system,
+        apart=state.is_of_own_system,
         labels=labels,
     )
 

@@ -36,7 +36,7 @@ def lately_of(state: PageState, seen: FileSigns) -> Lately:
     recent = RecentProbes(state.seconds, seen.now_s, state.window_s, stopped)
     window = Window(recent.begin_s, recent.end_s)
     seconds = [state.seconds[number] for number in recent.numbers]
-    for second in seconds:
-        for pair, (sent, good) in second.probes.items():
-            window.put((*pair, ""), sent, good)
+    for az, by_canary in recent.counts.items():
+        for canary, (sent, good) in by_canary.items():
+            window.put((canary, az, ""), sent, good)
     return Lately(window, seconds, recent.said, recent)

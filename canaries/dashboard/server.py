@@ -28,25 +28,36 @@ from starlette.routing import Route
 from canaries.alarms.evaluation import ZONE
 from canaries.dashboard import drawings, view
 from canaries.dashboard.access import Access, Refused
-from canaries.dashboard.actions import abort_shown, add_to_shown
+from canaries.dashboard.actions import abort_shown, act_on_shown, add_to_shown
 from canaries.dashboard.banner import Banner
-from canaries.dashboard.history import DEFAULT_RANGE, RANGES, history_of
+from canaries.dashboard.endpoints import acting, rows, strips
+from canaries.dashboard.endpoints.past import DEFAULT_RANGE, RANGES, history_of
+from canaries.dashboard.endpoints.tiles import Tile
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.state import PageState
 from canaries.dashboard.words import FileSigns, each_of, local_time, zones_of
 from canaries.history.series import StoredStretch
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer
-from reports.phrases import ago, span
+from reports.phrases import ago, shortened, span
 from reports.render import layout
 from reports.render.picture.shares import milliseconds, shown, tone_of
 
 TEMPLATES: Final = Path(__file__).parent / "templates"
 PANELS: Final = ("banner", "problems", "steps", "zones", "watch", "budgets", "partitions", "timeline", "details")
+MONITOR_PANELS: Final = ("banner", "troubles", "witnesses", "endpoints", "records")
+"""Those of canaries at endpoints. An open page has a place for both sets, since its run may change."""
+SECTIONS: Final = tuple(dict.fromkeys(PANELS + MONITOR_PANELS))
 LOOK_S: Final = 0.5
+ENDPOINTS_PER_S: Final = 500
+"""A monitor with more endpoints is looked at less often, but so that open pages do not think it lost."""
+LOOK_MAX_S: Final = 2.0
+ROWS_PER_S: Final = 50
+"""Rows are most of what is sent. While only their figures change, so many are sent in a second."""
 DRAW_EVERY_S: Final = 2.0
 """The drawing is most of what is sent; nobody sees it move more often than this."""
 HEARTBEAT_S: Final = 2.0
+NEWS_MAX: Final = 200
 PAGES_MAX: Final = 50
 HEADERS: Final = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer", "X-Content-Type-Options": "nosniff"}
 WAITING: Final = "no run yet"
@@ -78,6 +89,9 @@ class Board:
         self._drawn = self._week = ""
         self._days: list[StoredStretch] = []
         self._run = ""
+        self._tones: list[tuple[str, str]] = []
+        self._rows = Markup()
+        self._rows_at = 0.0
         self._environment = Environment(
             loader=FileSystemLoader([TEMPLATES, layout.TEMPLATES]),
             autoescape=True,
@@ -86,7 +100,20 @@ class Board:
             lstrip_blocks=True,
         )
         self._environment.filters.update(
-            ago=ago, local_time=local_time, milliseconds=milliseconds, shown=shown, span=span, tone_of=tone_of
+            ago=ago,
+            local_time=local_time,
+            milliseconds=milliseconds,
+            shortened=shortened,
+            shown=shown,
+            span=span,
+            tone_of=tone_of,
+        )
+        self._environment.globals.update(
+            paths_of=strips.paths_of,
+            strip_cells=strips.CELLS,
+            groups_at_first=rows.GROUPS_AT_FIRST,
+            name_max=acting.NAME_MAX,
+            text_max=acting.TEXT_MAX,
         )
 
     async def watch(self) -> None:
@@ -95,7 +122,8 @@ class Board:
             await asyncio.to_thread(self.look)
             async with self._changed:
                 self._changed.notify_all()
-            await asyncio.sleep(LOOK_S)
+            pause_s = len(self.context.get("tiles", ())) / ENDPOINTS_PER_S
+            await asyncio.sleep(min(max(LOOK_S, pause_s), LOOK_MAX_S))
 
     def look(self) -> None:
         """Read new run data and render the changed panels. On an exception, show an error banner and keep serving."""
@@ -117,19 +145,33 @@ class Board:
         else:
             state = follower.state
             seen = follower.seen()
+        if each_of(state) != ZONE:
+            context = view.monitor_page(state, seen)
+            self._render(context | {"rows": self._rows_of(state, context["tiles"])}, MONITOR_PANELS)
+            return
         context = view.page(state, seen)
         # Of a run that is over nothing changes but its age.
         if state.name != self._run or time.monotonic() - self._drawn_at >= DRAW_EVERY_S:
             self._run, self._drawn_at, self._drawn = state.name, time.monotonic(), drawings.drawing(state, seen)
         if follower is not None and follower.days is not self._days:
-            self._days, self._week = follower.days, drawings.days(follower.days, each_of(state))
+            self._days, self._week = follower.days, drawings.days(follower.days)
         context["drawing"], context["week"] = Markup(self._drawn), Markup(self._week)
         self._render(context)
 
-    def _render(self, context: dict[str, Any]) -> None:
+    def _rows_of(self, state: PageState, tiles: Sequence[Tile]) -> Markup:
+        tones = [(tile.name, tile.tone) for tile in tiles]
+        if tones != self._tones or time.monotonic() >= self._rows_at:
+            self._tones, self._rows_at = tones, time.monotonic() + len(tiles) / ROWS_PER_S
+            template = self._environment.get_template("monitor/rows.html.j2")
+            self._rows = Markup(template.render(groups=rows.groups_of(state, tiles), strip_s=state.strips.length_s))
+        return self._rows
+
+    def _render(self, context: dict[str, Any], filled: Sequence[str] = PANELS) -> None:
         number, panels = self.number + 1, dict(self.panels)
-        for name in ("head", *PANELS):
-            text = self._environment.get_template(f"panels/{name}.html.j2").render(context)
+        for name in ("head", *SECTIONS):
+            text = ""
+            if name == "head" or name in filled:
+                text = self._environment.get_template(f"panels/{name}.html.j2").render(context)
             if name not in panels or panels[name][1] != text:
                 panels[name] = (number, text)
         # The number last: a page that is told it, in another thread, must have got all panels that carry it.
@@ -137,8 +179,19 @@ class Board:
 
     def page(self, nonce: str, marks: Sequence[str] = ()) -> str:
         """Render the dashboard's complete HTML page, with a button for each of the ``marks`` of a drill."""
-        context = self.context | {"panels": PANELS, "marks": marks, "buttons": BUTTONS}
-        return self._document("page", context, nonce, "actions.js", "dashboard.js")
+        sections = {name: Markup(self.panels[name][1]) for name in SECTIONS}
+        context = self.context | {"sections": sections, "marks": marks, "buttons": BUTTONS}
+        return self._document("page", context, nonce, "actions.js", "monitor/rows.js", "dashboard.js")
+
+    def data(self) -> dict[str, Any]:
+        """The contents of ``state.json``. Of a monitor it has more than the page, which is computed only on demand."""
+        context = self.context
+        if "rows" in context:
+            with self._reading:
+                assert self.source.follower is not None
+                context = view.page(self.source.follower.state, self.source.follower.seen())
+        data = {key: value for key, value in context.items() if key not in ("drawing", "week")}
+        return {"schema": 1, **data, "banner": context["banner"]._asdict()}
 
     def endpoint_page(self, name: str, chosen: str, access: Mapping[str, str], nonce: str) -> str | None:
         """Render an endpoint's page for a range of time; None if it is unknown. ``access`` is the query of links."""
@@ -153,14 +206,15 @@ class Board:
             now -= seen.age_s or 0.0
         budgets = [budget for budget in state.budgets if budget.az == name]
         context |= history_of(follower.path, name, now, budgets, state.window_s)
-        return self._document("endpoint", context | {"chosen": chosen, "access": access}, nonce)
+        return self._document("endpoint", context | {"chosen": chosen, "access": access}, nonce, "monitor/endpoint.js")
 
     def _document(self, template: str, context: Mapping[str, Any], nonce: str, *scripts: str) -> str:
+        scripts = ("theme.js", "tokens.js", "monitor/team.js", *scripts)
         return self._environment.get_template(f"{template}.html.j2").render(
             context,
             nonce=nonce,
-            style=layout.style("picture.css") + Markup((TEMPLATES / "dashboard.css").read_text()),
-            script=Markup("".join((TEMPLATES / name).read_text() for name in ("theme.js", *scripts))),
+            style=layout.style("picture.css") + _joined("dashboard.css", "monitor/monitor.css"),
+            script=_joined(*scripts),
         )
 
     def update(self, since: int) -> dict[str, Any]:
@@ -171,7 +225,7 @@ class Board:
             "title": f"{sign}{banner.word} – {self.context['title']} – Blackstart",
             "run": {key: self.context[key] for key in ("run", "title", "abortable", "is_drill")},
             # What a screen reader is interrupted for; a figure or an age that moves is no news.
-            "news": [banner.word, *(alarm["name"] for alarm in self.context["alarms"] if alarm["on"])],
+            "news": [banner.word, *self.context["firing"][:NEWS_MAX]],
             "clock": self.context["clock"],
             "panels": {name: text for name, (number, text) in self.panels.items() if number > since},
         }
@@ -191,6 +245,10 @@ class Board:
                     yield f"data: {json.dumps(update, ensure_ascii=False)}\n\n".encode()
         finally:
             self.pages -= 1
+
+
+def _joined(*names: str) -> Markup:
+    return Markup("".join((TEMPLATES / name).read_text() for name in names))
 
 
 class Site(NamedTuple):
@@ -230,9 +288,7 @@ def routes_of(site: Site, board: Board) -> list[Route]:
 
     async def state(request: Request) -> Response:
         """Serve the dashboard's current data as JSON, for scripts."""
-        context = {key: value for key, value in board.context.items() if key not in ("drawing", "week")}
-        context["banner"] = context["banner"]._asdict()
-        return Response(json.dumps({"schema": 1, **context}), media_type="application/json", headers=HEADERS)
+        return Response(json.dumps(await asyncio.to_thread(board.data)), media_type="application/json", headers=HEADERS)
 
     async def metrics(request: Request) -> Response:
         return answer(source.metrics.meter)
@@ -248,8 +304,14 @@ def routes_of(site: Site, board: Board) -> list[Route]:
         await asyncio.to_thread(site.on_entry)
         return PlainTextResponse("It was added to the timeline.\n", status_code=201, headers=HEADERS)
 
+    async def actions(request: Request) -> Response:
+        access.admit_action(request)
+        await act_on_shown(request, source, board.context["problems"])
+        await asyncio.to_thread(board.look)  # whoever asks next sees it
+        return PlainTextResponse("It was recorded.\n", status_code=201, headers=HEADERS)
+
     reading = {"/": page, "/events": events, "/state.json": state, METRICS: metrics, "/endpoints/{name}": endpoint}
-    changing = {"/abort": abort, "/entries": entries}
+    changing = {"/abort": abort, "/entries": entries, "/actions": actions}
     return [
         Route(site.prefix + path, guarded(handler, access), methods=[method])
         for method, handlers in (("GET", reading), ("POST", changing))

@@ -14,14 +14,17 @@ from typing import Any, Final
 
 import msgspec
 
+from canaries.alarms.evaluation import ZONE
 from canaries.config import OWNER, UNRECORDED
+from canaries.dashboard.endpoints.strips import StripReader
 from canaries.dashboard.metrics import FollowedMetrics
 from canaries.dashboard.own_monitor import Monitor, OwnMonitor
 from canaries.dashboard.state import PageState
-from canaries.dashboard.words import FileSigns, kind_of, zones_of
-from canaries.dashboard.zones import CARDS_MAX
-from canaries.history import catalog
+from canaries.dashboard.words import FileSigns, each_of, kind_of, zones_of
+from canaries.history import catalog, places
+from canaries.history.actions import read_actions
 from canaries.history.series import StoredStretch, read_days
+from canaries.monitor.silences import read_silences
 from canaries.rules.budget import SERIES, budgets
 from canaries.sources import store
 from reports.drill import secrecy
@@ -43,7 +46,9 @@ VIRTUAL: Final = ("simulated", "embedded")
 """Runtimes whose game days are not on this machine's clocks."""
 FIND_EVERY_S: Final = 1.0
 STORES_EVERY_S: Final = 2.0
-DAYS_EVERY_S: Final = 60.0
+BUDGETS_PER_S: Final = 50
+"""So the budgets of thousands of endpoints are computed less often."""
+PAST_EVERY_S: Final = 60.0
 WEEK_S: Final = 7 * 86400.0
 SIGNS: Final = (
     "events.jsonl",
@@ -72,6 +77,8 @@ class Follower:
 
     def __init__(self, path: Path, heard: Heard = lambda probe, state: None, *, is_secret: bool = False) -> None:
         self.path = path
+        self.out = path.resolve().parent
+        """Where the run was told to record, and where silences are."""
         self._heard = heard
         self.state = PageState(secrecy.NAME if is_secret else path.name, is_secret=is_secret)
         self.age_s: float | None = None
@@ -83,8 +90,9 @@ class Follower:
         self._verdict_at = 0
         self._versions: dict[Path, tuple[int, int, int]] = {}
         self.days: list[StoredStretch] = []
-        """The last week, where canaries have been left running."""
-        self._days_at = 0.0
+        """The last week, where a cluster's canaries have been left running."""
+        self._strips = StripReader(path / SERIES)
+        self._past_at = self._budgets_at = 0.0
         self._start_boot_s: float | None = None
 
     def look(self) -> None:
@@ -112,21 +120,35 @@ class Follower:
         self._read_verdict()
         self.age_s = self._age_s()
         self._read_stores()
+        if each_of(self.state) != ZONE:
+            self._read_team()
+
+    def _read_team(self) -> None:
+        """Read what places say, and what people have done."""
+        records = self.path / "canaries"
+        self.state.places = places.read_places(records)
+        self.state.actions = read_actions(records)
+        self.state.silences = read_silences(self.out)
 
     def _read_stores(self) -> None:
-        """Read budgets, source readings and the week's series; for a finished run, as of its end."""
+        """Read budgets, source readings and the past; for a finished run, as of its end."""
         now = time.time()
         end = now if self.alive else now - (self.age_s or 0.0)
         if abs(now - self.state.read_wall) >= STORES_EVERY_S:
             self.state.read_wall = now
-            self.state.budgets = budgets(self.path, end, read_only=self.state.read_only)
             self.state.readings = store.read_newest(self.path / "canaries" / store.FILE)
-        if time.monotonic() >= self._days_at:
-            self._days_at = time.monotonic() + DAYS_EVERY_S
-            self.days = []
-            # The week of hundreds of endpoints is a million rows. Each has it on its own page.
-            if len(zones_of(self.state)) <= CARDS_MAX:
-                self.days = read_days(self.path / SERIES, end - WEEK_S)
+        if time.monotonic() >= self._budgets_at:
+            self.state.budgets = budgets(self.path, end, read_only=self.state.read_only)
+            self._budgets_at = time.monotonic() + max(STORES_EVERY_S, len(self.state.budgets) / BUDGETS_PER_S)
+        if time.monotonic() >= self._past_at:
+            self._read_past(end)
+            self._past_at = time.monotonic() + PAST_EVERY_S
+
+    def _read_past(self, end: float) -> None:
+        if each_of(self.state) == ZONE:
+            self.days = read_days(self.path / SERIES, end - WEEK_S)
+        else:
+            self.state.strips = self._strips.read(zones_of(self.state), end)
 
     def _age_s(self) -> float | None:
         """Seconds since the run's last activity. Prefers its end event to file times, which copying may change."""

@@ -15,10 +15,13 @@ from typing import Any, Final
 
 from canaries.alarms.availability import Timed
 from canaries.alarms.evaluation import REGIONAL
+from canaries.dashboard.endpoints.strips import Strips
 from canaries.dashboard.own_state import OwnSystem
 from canaries.dashboard.partitions import panel_of
 from canaries.dashboard.seconds import ProbeSecond
-from canaries.history.catalog import Catalog
+from canaries.history.actions import Action
+from canaries.history.catalog import Catalog, QuietPeriod
+from canaries.history.places import Places
 from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import SourceReading
 from canaries.trouble import Trouble
@@ -64,6 +67,11 @@ class PageState(SystemState):
     incident: str = ""
     """A drill's last step: ``harm``, ``mitigated`` or ``expired``."""
     catalog: Catalog = field(default_factory=Catalog)
+    places: Places | None = None
+    actions: list[Action] = field(default_factory=list)
+    silences: list[QuietPeriod] = field(default_factory=list)
+    """Those that were set by hand, with their patterns."""
+    strips: Strips = field(default_factory=lambda: Strips({}))
     verdict: Verdict | None = None
     cluster: str = ""
     again: str = ""

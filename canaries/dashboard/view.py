@@ -15,7 +15,10 @@ from canaries.dashboard.alarms import alarms, history
 from canaries.dashboard.banner import banner
 from canaries.dashboard.budgets import budget_rows, source_rows
 from canaries.dashboard.drill import drill
-from canaries.dashboard.endpoints import EndpointsView
+from canaries.dashboard.endpoints.customers import objective_lines, source_lines
+from canaries.dashboard.endpoints.places import opinions, places_panel
+from canaries.dashboard.endpoints.team import action_lines, actions_on
+from canaries.dashboard.endpoints.tiles import EndpointsView
 from canaries.dashboard.heat import heat
 from canaries.dashboard.own_system import own_system
 from canaries.dashboard.recent import Lately, lately_of
@@ -41,16 +44,17 @@ from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.zones import Picture
 from reports.rundir import Verdict
 
-__all__ = ["FileSigns", "endpoint_page", "page"]
+__all__ = ["FileSigns", "endpoint_page", "monitor_page", "page"]
 
 LOG_ROWS: Final = 9
+NAMED_IN_TITLE_MAX: Final = 3
 
 
 def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
-    """Build the dashboard's template context, without the charts; it is also served as ``state.json``."""
+    """Build ``state.json``. For a game day or a cluster, it is also the template context, without the charts."""
     silent_s, now_s = silence(state, seen), seen.now_s
     watched = silent_s is None
-    judged = watched and not state.canaries_ended
+    judged = _is_judged(state, seen)
     lately, zones = lately_of(state, seen), zones_of(state)
     cards = most_troubled(state, zones, lately)
     picture = Picture(state, lately.probes, now_s, watched=watched)
@@ -60,9 +64,40 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         endpoints = EndpointsView(state, lately, now_s, watched=judged)
         listing = {"endpoints": endpoints.sorted_tiles(), "problems": endpoints.problems, "quiet": endpoints.quiet}
     return {
+        **_frame(state, seen, lately, endpoints),
         **to_builtins(listing),
+        "places": to_builtins(state.places.places) if state.places and judged else [],
+        "actions": [action._asdict() for action in state.actions],
         "own": own_system(state, now_s, is_live=watched and not has_load_ended(state)),
         "drill": drill(state),
+        "phases": phases(state),
+        "coming": coming(state, now_s) if watched else [],
+        "zones": [zone(state, picture.zone(az), lately, now_s, watched=watched) for az in cards],
+        "not_shown": len(zones) - len(cards),
+        "heat": heat(state, lately, cards),
+        "loaded": any(second.sent or second.skipped for second in state.seconds.values()),
+        "regional": [to_builtins(picture.node(node)) for node in state.nodes if not node.az],
+        "alarms": alarms(state, now_s, watched=judged) if state.probes or state.alarms else [],
+        "releases": releases(state),
+        "budgets": budget_rows(state),
+        "budgets_in_all": len(state.budgets),
+        "partitions": state.partitions if watched and not over(state) else None,
+        "sources": source_rows(state),
+        "faults": [fault_row(state, fault, now_s, watched=watched) for fault in last_faults(state)],
+        "matrix": matrix(lately.window, zones) if each_of(state) == ZONE else [],
+        "load": load(state, now_s) if watched and not over(state) else None,
+        "over": over(state),
+        "judged": judged,
+        "redundancy": redundancy(state, now_s),
+        "checks": [] if state.verdict is None else checks(state.verdict),
+    }
+
+
+def _frame(state: PageState, seen: FileSigns, lately: Lately, endpoints: EndpointsView | None) -> dict[str, Any]:
+    """What the pages of all kinds of run show."""
+    silent_s, now_s = silence(state, seen), seen.now_s
+    judged = _is_judged(state, seen)
+    return {
         "is_drill": state.is_drill,
         "is_secret": state.is_secret,
         "run": state.name,
@@ -72,46 +107,68 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "facts": facts_of(state),
         "clock": clock(now_s),
         "banner": banner(state, seen, lately, endpoints),
-        "phases": phases(state),
-        "coming": coming(state, now_s) if watched else [],
         "abortable": seen.abortable,
-        "zones": [zone(state, picture.zone(az), lately, now_s, watched=watched) for az in cards],
-        "not_shown": len(zones) - len(cards),
-        "heat": heat(state, lately, cards),
-        "loaded": any(second.sent or second.skipped for second in state.seconds.values()),
-        "regional": [to_builtins(picture.node(node)) for node in state.nodes if not node.az],
-        "alarms": alarms(state, now_s, watched=judged) if state.probes or state.alarms else [],
         "history": history(state, now_s, watched=judged),
         "warnings": [sentence(text) for text in state.warnings],
-        "releases": releases(state),
         "unreached": dict(state.unreached),
-        "budgets": budget_rows(state),
-        "budgets_in_all": len(state.budgets),
-        "partitions": state.partitions if watched and not over(state) else None,
-        "sources": source_rows(state),
-        "faults": [fault_row(state, fault, now_s, watched=watched) for fault in last_faults(state)],
-        "matrix": matrix(lately.window, zones) if each_of(state) == ZONE else [],
         "operations": operations(lately),
-        "load": load(state, now_s) if watched and not over(state) else None,
-        "over": over(state),
-        "judged": judged,
         "silent": "" if silent_s is None else ago(silent_s),
         "lately": lately.said,
-        "redundancy": redundancy(state, now_s),
         "log": [(moment_of(state, t, now_s), kind, text) for t, kind, text in last_words(state)],
-        "checks": [] if state.verdict is None else checks(state.verdict),
         "unreadable": counted(seen.unreadable, "line") if seen.unreadable else "",
+        "firing": [alarm.name for alarm in state.firing()],
     }
+
+
+def _is_judged(state: PageState, seen: FileSigns) -> bool:
+    """Whether alarms are being evaluated, so that the page may speak of the present."""
+    return silence(state, seen) is None and not state.canaries_ended
+
+
+def monitor_page(state: PageState, seen: FileSigns) -> dict[str, Any]:
+    """Build the template context for canaries at endpoints, without their rows."""
+    lately, judged = lately_of(state, seen), _is_judged(state, seen)
+    endpoints = EndpointsView(state, lately, seen.now_s, watched=judged)
+    places = None
+    if state.places is not None and judged:
+        titles = {name: tile.title for name, tile in endpoints.tiles.items()}
+        places = places_panel(state.places, titles, endpoints.now)
+    objectives, more_objectives = objective_lines(state)
+    return {
+        **_frame(state, seen, lately, endpoints),
+        "tiles": endpoints.sorted_tiles(),
+        "problems": endpoints.problems,
+        "quiet": endpoints.quiet,
+        "places": places,
+        "sources": source_lines(state) if judged else [],
+        "objectives": objectives,
+        "more_objectives": more_objectives,
+        "actions": action_lines(state.actions, endpoints.now),
+        "public": _public(state),
+    }
+
+
+def _public(state: PageState) -> set[str]:
+    return {entry.name for entry in state.catalog.endpoints if entry.public}
 
 
 def endpoint_page(state: PageState, seen: FileSigns, name: str) -> dict[str, Any]:
     """Build the template context for the present state of one endpoint."""
     silent_s, lately = silence(state, seen), lately_of(state, seen)
-    watched = silent_s is None and not state.canaries_ended
+    watched = _is_judged(state, seen)
     endpoints = EndpointsView(state, lately, seen.now_s, watched=watched)
     picture = Picture(state, lately.probes, seen.now_s, watched=watched)
+    tile = endpoints.tiles[name]
+    places = []
+    if state.places is not None and watched:
+        places = opinions(state.places, name, endpoints.now)
     return {
-        "tile": endpoints.tiles[name],
+        "run": state.name,
+        "monitor": title_of(state),
+        "tile": tile,
+        "places": places,
+        "actions": action_lines(actions_on(state, tile), endpoints.now),
+        "public": _public(state),
         "zone": zone(state, picture.zone(name), lately, seen.now_s, watched=watched),
         "problems": endpoints.problems_of([alarm for alarm in endpoints.alarms if alarm.az == name]),
         "quiet": [period for period in endpoints.quiet if name in period["endpoints"]],
@@ -127,9 +184,14 @@ def releases(state: PageState) -> str:
 
 
 def title_of(state: PageState) -> str:
-    if state.plan is not None:
-        return state.plan.title or state.plan.playbook
-    return state.name
+    if state.plan is None:
+        return state.name
+    if each_of(state) != ZONE:
+        if name := state.plan.extra.get("name"):
+            return str(name)
+        if (count := len(zones_of(state))) > NAMED_IN_TITLE_MAX:
+            return f"Canaries at {counted(count, 'endpoint')}"
+    return state.plan.title or state.plan.playbook
 
 
 def facts_of(state: PageState) -> list[str]:

@@ -25,7 +25,9 @@ pytestmark = needs(CHROMIUM or "chromium")
 
 from canaries.dashboard import words  # noqa: E402
 from canaries.dashboard.source import ShownRun  # noqa: E402
+from canaries.history.actions import read_actions  # noqa: E402
 from canaries.history.catalog import Entry  # noqa: E402
+from canaries.history.places import PlaceState  # noqa: E402
 from canaries.status.page import StatusPage  # noqa: E402
 from chaos.commands.drills.pages import DrillPages  # noqa: E402
 from reports.conclude import conclude  # noqa: E402
@@ -324,11 +326,80 @@ def test_a_search_survives_updates_and_leads_to_the_page_of_an_endpoint(browser:
         page, trouble = opened(browser, url, 390)
         page.fill("#search", "8017")
         monitored.fire("data-lost", "[::1]:8017")
-        playwright.expect(page.locator(".tile:visible")).to_have_text(["[::1]:8017 data lost"], timeout=PATIENCE_MS)
-        page.click(".tile:visible")
+        playwright.expect(page.locator("a.row:visible")).to_contain_text("[::1]:8017 data lost", timeout=PATIENCE_MS)
+        page.click("a.row:visible")
         playwright.expect(page.locator("h1")).to_have_text("[::1]:8017", timeout=PATIENCE_MS)
         page.close()
     assert not trouble
+
+
+def fleet(count: int, per_group: int) -> list[Entry]:
+    return [Entry(name=f"e{number}", group=f"g{number // per_group}") for number in range(count)]
+
+
+def test_thirty_calm_endpoints_fit_on_one_screen(browser: Any, tmp_path: Path) -> None:
+    monitored = Monitored(tmp_path, fleet(30, 5))
+    monitored.report(PlaceState(name="a", is_reporting=True), PlaceState(name="b", is_reporting=True))
+    for entry in monitored.catalog.endpoints:
+        monitored.probe(entry.name)
+    with support.served(ShownRun(tmp_path, tmp_path)) as url:
+        page, trouble = opened(browser, url, 1400)
+        assert page.locator("a.row:visible").count() == 30
+        assert page.locator("body").bounding_box()["height"] <= 900
+        assert page.locator("[data-act]:visible").count() == 0
+        assert page.evaluate(CONTRAST) == []
+        page.close()
+    assert not trouble
+
+
+def test_a_large_outage_is_a_few_screens_of_a_phone_and_folding_outlives_updates(browser: Any, tmp_path: Path) -> None:
+    monitored = Monitored(tmp_path, fleet(600, 20))
+    for entry in monitored.catalog.endpoints:
+        monitored.probe(entry.name, error=f"error of {entry.name}")
+        monitored.fire("cfa-endpoint", entry.name)
+    with support.served(ShownRun(tmp_path, tmp_path)) as url:
+        page, trouble = opened(browser, url, 390)
+        assert page.locator("body").bounding_box()["height"] < 5000
+        assert page.evaluate("document.documentElement.scrollWidth") <= 390
+        page.click("[data-group=g0] summary")
+        page.click("[data-group=g1] .more")
+        monitored.fire("data-lost", "e20")
+        monitored.log("alarm", name="cfa-endpoint-e21", az="e21", state="cleared")
+        playwright.expect(page.locator("[data-group=g1] summary")).to_contain_text("19 in", timeout=PATIENCE_MS)
+        assert [page.locator(f"[data-group={name}] a:visible").count() for name in ("g0", "g1", "g2")] == [0, 20, 10]
+        page.fill("#search", "e599")
+        assert page.locator("a.row:visible").count() == 1
+        page.close()
+    assert not trouble
+
+
+def test_a_team_acts_from_a_phone(browser: Any, tmp_path: Path) -> None:
+    def shows(selector: str, text: str) -> None:
+        playwright.expect(page.locator(selector)).to_contain_text(text, timeout=PATIENCE_MS)
+
+    monitored = Monitored(tmp_path / "run", [Entry(name="shop", title="Shop", public=True)])
+    monitored.probe("shop", error="HTTP 503")
+    monitored.fire("cfa-endpoint", "shop")
+    with support.served(ShownRun(tmp_path), action="second") as url, browser.new_page() as page:
+        page.set_viewport_size({"width": 390, "height": 800})
+        page.goto(f"{url}?token={support.TOKEN}#action=second")
+        assert "second" not in page.url
+        page.click("[data-act=acknowledge]")
+        page.keyboard.type("<i>Ana\n")
+        shows(".taken", "<i>Ana")
+        page.click(".problems [data-act=note]")
+        page.keyboard.type("<b>We are on it")
+        page.get_by_role("button", name="Publish").click()
+        shows("#actions", "<b>We are on it")
+        page.click("a.row")
+        page.click(".figure [data-act=silence]")
+        page.keyboard.type("moving\n")
+        shows(".done", "moving")
+    assert [(action.who, action.kind, action.subject) for action in read_actions(monitored.records)] == [
+        ("<i>Ana", "acknowledge", "cfa-endpoint-shop"),
+        ("<i>Ana", "note", "shop"),
+        ("<i>Ana", "silence", "shop"),
+    ]
 
 
 def test_an_open_status_page_says_when_it_is_out_of_date(browser: Any, tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from canaries.alarms.availability import Sample, Window
-from canaries.history import catalog
+from canaries.history import catalog, places
 from canaries.history.series import Series
 from reports.rundir import EventLog, Plan, Probe, RunDir
 from reports.rundir.clock import boot_s
@@ -31,6 +31,9 @@ class Monitored:
         title, start = f"Canaries at {len(entries)} endpoints", self.run.start_boot_s
         self.run.write_plan(Plan(playbook="canaries", title=title, tags=["canaries"], start_boot_s=start, extra=extra))
         self.log("canaries", state="begin", window_s=60, begin_boot=start)
+
+    def report(self, *states: places.PlaceState, agree: int | None = None) -> None:
+        (self.records / places.FILE).write_bytes(msgspec.json.encode(places.Places(places=states, agree=agree)))
 
     def log(self, event: str, ago_s: float = 0, **fields: Any) -> None:
         with closing(EventLog(self.run.events, self.run.start_boot_s)) as log:

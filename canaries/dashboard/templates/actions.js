@@ -2,39 +2,8 @@
 (() => {
   "use strict";
   const byId = id => document.getElementById(id);
-  const tokens = { abort: null, entry: null };
+  const { tokens, remembered, post } = window.blackstart;
   let shown = {};
-
-  // Tokens leave the address bar at once: a game day's screen is often shared.
-  function takeTokens() {
-    const given = new URLSearchParams(location.hash.slice(1));
-    history.replaceState(null, "", location.pathname + location.search);
-    for (const name of Object.keys(tokens)) {
-      tokens[name] = remembered("sessionStorage", name + location.pathname + location.search, given.get(name)) || tokens[name];
-    }
-  }
-  // By name, because a browser that keeps nothing throws as soon as its storage is mentioned.
-  function remembered(storage, key, value) {
-    try {
-      if (value) { window[storage].setItem(key, value); }
-      return value || window[storage].getItem(key);
-    } catch { return value; }
-  }
-  takeTokens();
-  addEventListener("hashchange", takeTokens);
-
-  // Returns why it was refused; empty if it was not.
-  async function post(path, header, token, body, unanswered) {
-    try {
-      const response = await fetch(path + location.search, {
-        method: "POST",
-        headers: { "Content-Type": "application/json", [header]: token },
-        referrerPolicy: "strict-origin", // under the page's own policy some browsers send the origin "null"
-        body: JSON.stringify(body),
-      });
-      return response.ok ? "" : await response.text();
-    } catch { return unanswered; }
-  }
 
   const [button, dialog, answer] = ["abort", "confirm", "answer"].map(byId);
   const confirmation = dialog.querySelector("form"), entry = byId("entry");

@@ -5,7 +5,7 @@
   const byId = id => document.getElementById(id);
   let heard = Date.now(), news = null;
 
-  // All open pages get the same panels. The token in the links and the search belong to this one.
+  // All open pages get the same panels. The token in the links, the search and the folding belong to this one.
   function personalise(part) {
     for (const link of part.querySelectorAll("[data-endpoint]")) {
       link.setAttribute("href", `endpoints/${encodeURIComponent(link.dataset.endpoint)}${location.search}`);
@@ -15,15 +15,8 @@
       time.textContent = new Date(1000 * time.dataset.wall).toLocaleTimeString("en-GB");
     }
     part.querySelectorAll("[data-zone]").forEach(zone => { zone.textContent = Intl.DateTimeFormat().resolvedOptions().timeZone; });
-    const words = (byId("search")?.value ?? "").toLowerCase().split(" ");
-    for (const tile of part.querySelectorAll(".tile")) {
-      const text = `${tile.textContent} ${tile.dataset.search}`.toLowerCase();
-      tile.hidden = !words.every(word => text.includes(word));
-    }
-    part.querySelectorAll(".group").forEach(group => { group.hidden = !group.querySelector(".tile:not([hidden])"); });
-    part.querySelector("#no-match")?.toggleAttribute("hidden", !!part.querySelector(".tile:not([hidden])"));
+    window.blackstart.arrangeRows(part);
   }
-  byId("zones").oninput = () => personalise(document);
   personalise(document);
 
   // Only what differs is touched: focus, scrolling, a selection and a screen reader's place all hang on elements.
@@ -71,6 +64,7 @@
   function show(update) {
     heard = Date.now();
     document.title = update.title;
+    document.body.dataset.run = update.run.run;
     byId("clock").textContent = update.clock;
     for (const [name, markup] of Object.entries(update.panels)) {
       const fresh = document.createElement("template");

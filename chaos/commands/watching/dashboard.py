@@ -24,6 +24,10 @@ app = typer.Typer(add_completion=False)
 PORT = 8765
 LOOPBACK = "127.0.0.1"
 LATEST = "latest"
+INTRODUCTIONS = {
+    "abort_url": "the same with an abort button, for the game day's operator:",
+    "action_url": "the same with buttons to silence, acknowledge and write notes, for the team:",
+}
 
 
 @app.command()
@@ -34,6 +38,10 @@ def dashboard(
     port: Annotated[int, typer.Option(min=0, max=65535, help="Port of loopback; 0 takes a free one.")] = PORT,
     allow_abort: Annotated[
         bool, typer.Option("--allow-abort", help="Print a second URL, whose page can abort the game day it shows.")
+    ] = False,
+    allow_actions: Annotated[
+        bool,
+        typer.Option("--allow-actions", help="Print a second URL, to silence, acknowledge and write notes."),
     ] = False,
     public_url: PublicUrlOption = "",
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object with the URL on stdout.")] = False,
@@ -51,8 +59,9 @@ def dashboard(
     url = f"{base}/?token={token}"
     # A separate token: the stored one is given to wall displays and Prometheus, and must stay read-only.
     abort_token = secrets.token_urlsafe(24) if allow_abort else None
-    ready = partial(announce, url, abort_token, named or runs, as_json)
-    access = Access(token, abort_token, public_url=public_url)
+    action_token = kept_token("dashboard-action-token") if allow_actions else None
+    access = Access(token, abort_token, public_url=public_url, action=action_token)
+    ready = partial(announce, url, abort_token, action_token, named or runs, as_json)
     shown = ShownRun(runs, named, cluster, prefers_game_days=allow_abort)
     page = server_of([Site("", shown, access)], ready)
     # The server re-raises the signal that stopped it; SIGTERM is a normal exit.
@@ -80,9 +89,9 @@ def bound(port: int, address: str = LOOPBACK, option: str = "--port") -> socket.
         raise InputError(f"port {port} of {address}: {why}", hint=f"{option} 0 takes a free one.") from error
 
 
-def kept_token() -> str:
-    """Read or create this user's dashboard token, stored so that open pages keep working after a restart."""
-    path = home() / "dashboard-token"
+def kept_token(file_name: str = "dashboard-token") -> str:
+    """Read or create one of this user's tokens, stored so that open pages keep working after a restart."""
+    path = home() / file_name
     try:
         if (token := path.read_text().strip()) and not os.stat(path).st_mode & 0o077:
             return token
@@ -97,11 +106,18 @@ def kept_token() -> str:
     return token
 
 
-def announce(url: str, abort_token: str | None, what: Path, as_json: bool) -> None:
-    """Print the dashboard's URL, which includes the access token."""
+def announce(url: str, abort_token: str | None, action_token: str | None, what: Path, as_json: bool) -> None:
+    """Print the dashboard's URLs, which include the tokens."""
     console().print(f"live page over {what}, read-only, until Ctrl-C:")
-    more = {} if abort_token is None else {"abort_url": f"{url}#abort={abort_token}"}
-    print(json.dumps({"schema": 1, "url": url, "watching": str(what), **more}) if as_json else url, flush=True)
-    if more and not as_json:
-        console().print("the same with an abort button, for the game day's operator:")
-        print(more["abort_url"], flush=True)
+    more = {}
+    if abort_token is not None:
+        more["abort_url"] = f"{url}#abort={abort_token}"
+    if action_token is not None:
+        more["action_url"] = f"{url}#action={action_token}"
+    if as_json:
+        print(json.dumps({"schema": 1, "url": url, "watching": str(what), **more}), flush=True)
+        return
+    print(url, flush=True)
+    for key, other_url in more.items():
+        console().print(INTRODUCTIONS[key])
+        print(other_url, flush=True)

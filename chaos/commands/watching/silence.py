@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import getpass
+import os
+import sqlite3
 import time
 from pathlib import Path
 from typing import Annotated
@@ -11,7 +14,8 @@ import typer
 from blackstart._shared.documents.problems import suggest
 from blackstart._shared.documents.units import doubt_about, parse_duration
 from blackstart.errors import InputError
-from canaries.history.catalog import read_catalog
+from canaries.history.actions import Action, record_action
+from canaries.history.catalog import Catalog, read_catalog
 from canaries.monitor.silences import read_silences, set_silence
 from canaries.watch.maintenance import DURATION_MAX_S, is_chosen
 from chaos.commands.terminal import console
@@ -36,16 +40,40 @@ def silence_by_hand(pattern: str | None, duration: str | None, reason: str | Non
                 f"there is no silence '{pattern}' in {out}", hint=f"There are: {shortened(active) or 'none'}."
             )
         said = f"the silence '{pattern}' has ended"
+        action = Action(now, _login_name(), "end-silence", pattern)
     elif not reason:
         raise InputError("a silence needs a --reason", hint=EXAMPLE)
     else:
         names = shortened(_endpoints_of(pattern, out))
         said = f"nobody is paged for {names} until {moment(now + seconds)}, except for lost data"
+        action = Action(now, _login_name(), "silence", pattern, reason, now + seconds)
     try:
         set_silence(out, pattern, now, now + seconds, reason or "")
     except OSError as error:
         raise InputError(f"the silence cannot be stored in {out}: {error.strerror}") from None
     print(said)
+    _record(action, out)
+
+
+def _login_name() -> str:
+    try:
+        return getpass.getuser()
+    except (KeyError, OSError):  # a container's user may have no name
+        return f"user {os.getuid()}"
+
+
+def _record(action: Action, out: Path) -> None:
+    """Add a silence to the actions of each monitor whose endpoints it concerns."""
+    # Of a monitor's directories, all but the newest are from before a reboot.
+    newest = {path.name.partition("-canaries-")[2]: path / "canaries" for path in sorted(out.glob("*-canaries-*"))}
+    for records in newest.values():
+        catalog = read_catalog(records) or Catalog()
+        if not any(is_chosen([action.subject], entry.name, entry.group) for entry in catalog.endpoints):
+            continue
+        try:
+            record_action(records, action)
+        except (OSError, sqlite3.Error) as error:
+            console().print(f"warning: your name is not recorded in {records}: {error}", markup=False, soft_wrap=True)
 
 
 def _seconds_of(duration: str) -> float:

@@ -52,31 +52,31 @@ class RecentProbes:
         first, last = math.floor(self.begin_s), math.ceil(self.end_s)
         self.numbers = [number for number in probed if first <= number <= last]
         self._seconds = [seconds[number] for number in self.numbers]
-        self._counts: dict[str, dict[str, list[int]]] = {}
-        """By the endpoint's zone and then the canary's."""
+        self.counts: dict[str, dict[str, list[int]]] = {}
+        """By the endpoint's zone and then the canary's: [sent, answered rightly]."""
         for second in self._seconds:
             for (canary, az), (sent, good) in second.probes.items():
-                counts = self._counts.setdefault(az, {}).setdefault(canary, [0, 0])
+                counts = self.counts.setdefault(az, {}).setdefault(canary, [0, 0])
                 counts[0] += sent
                 counts[1] += good
 
     def of_zone(self, az: str) -> float | None:
         """The share of right answers of a zone's endpoint, as the median canary saw it, which is how alarms judge."""
-        shares = [good / sent for sent, good in self._counts.get(az, {}).values()]
+        shares = [good / sent for sent, good in self.counts.get(az, {}).values()]
         if not shares:
             return None
         return statistics.median_low(shares)
 
     def of_canary(self, canary: str) -> float | None:
         """The share of right answers that one canary got through all endpoints."""
-        counts = [by_canary[canary] for by_canary in self._counts.values() if canary in by_canary]
+        counts = [by_canary[canary] for by_canary in self.counts.values() if canary in by_canary]
         if not counts:
             return None
         return sum(good for _, good in counts) / sum(sent for sent, _ in counts)
 
     def canaries_at(self, az: str) -> int:
         """How many canaries have probed a zone's endpoint."""
-        return len(self._counts.get(az, ()))
+        return len(self.counts.get(az, ()))
 
     def times_ms(self, az: str) -> list[float]:
         """How long the right answers of a zone's endpoint took."""

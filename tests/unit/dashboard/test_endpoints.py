@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from canaries.dashboard import view
-from canaries.dashboard.history import history_of
+from canaries.dashboard.endpoints.past import history_of
 from canaries.dashboard.source import Follower, ShownRun
 from canaries.history.catalog import FILE, Entry, QuietPeriod
 from canaries.history.incidents import FailedProbe, Incidents

@@ -8,11 +8,12 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from pydantic import TypeAdapter, ValidationError
 
 from canaries.dashboard.budgets import budget_row
+from canaries.dashboard.endpoints.latency import Column, latency_chart, time_ticks
 from canaries.dashboard.words import DAY_S, HOUR_S
 from canaries.history.incidents import FailedProbe, read_failures, read_incidents
 from canaries.history.series import COARSE_S, FINE_S, KEPT_S, Uptime
@@ -21,14 +22,23 @@ from canaries.rules.account import WindowTotals, seconds_watched, slices
 from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budget_of
 from canaries.rules.objective import DEFAULT, Objective
 
+
+class Range(NamedTuple):
+    """A period that an endpoint's page can show, with the seconds of each column and between two labels."""
+
+    label: str
+    length_s: float
+    step_s: float
+    tick_s: float
+
+
 RANGES: Final = {
-    "1h": ("1 hour", HOUR_S, 60.0),
-    "6h": ("6 hours", 6 * HOUR_S, 300.0),
-    "24h": ("24 hours", DAY_S, 1200.0),
-    "7d": ("7 days", 7 * DAY_S, 2 * HOUR_S),
-    "35d": ("35 days", KEPT_S, 12 * HOUR_S),
+    "1h": Range("1 hour", HOUR_S, 60.0, 600.0),
+    "6h": Range("6 hours", 6 * HOUR_S, 300.0, HOUR_S),
+    "24h": Range("24 hours", DAY_S, 1200.0, 4 * HOUR_S),
+    "7d": Range("7 days", 7 * DAY_S, 2 * HOUR_S, DAY_S),
+    "35d": Range("35 days", KEPT_S, 12 * HOUR_S, 7 * DAY_S),
 }
-"""The label, the length and the seconds for each column."""
 DEFAULT_RANGE: Final = "24h"
 _COLUMNS: Final = """
 SELECT CAST((end - :begin - 0.001) / :step AS INTEGER), sum(sent), sum(good), avg(nullif(p50_ms, 0)), max(p99_ms)
@@ -43,9 +53,9 @@ def history_of(run: Path, name: str, now: float, budgets: Sequence[ErrorBudget],
         copy_endpoint(run / SERIES, name, now, db)
         watched = seconds_watched(db, 0.0, window_s or COARSE_S)
         uptime = _account(db, DEFAULT[0], watched)
-        for key, (label, length_s, step_s) in RANGES.items():
+        for key, shown in RANGES.items():
             # Columns that are shorter than a window would show false gaps.
-            charts[key] = _chart(db, uptime, now, label, length_s, max(step_s, window_s))
+            charts[key] = _chart(db, uptime, now, shown._replace(step_s=max(shown.step_s, window_s)))
         shared = [objective for objective in _objectives(run) if not budgets and _applies(objective, name)]
         budgets = budgets or [budget_of(one, name, _account(db, one, watched), now, {}, ()) for one in shared]
     return {
@@ -64,10 +74,9 @@ def _without_repeats(failures: Iterable[FailedProbe]) -> list[tuple[FailedProbe,
     return [(alike[0], len(alike)) for alike in series]
 
 
-def _chart(
-    db: sqlite3.Connection, account: WindowTotals, now: float, label: str, length_s: float, step_s: float
-) -> dict[str, Any]:
+def _chart(db: sqlite3.Connection, account: WindowTotals, now: float, shown: Range) -> dict[str, Any]:
     """``account`` has the endpoint's uptime. Only columns that are shorter than its slices go by probes."""
+    length_s, step_s = shown.length_s, shown.step_s
     end = math.ceil(now / step_s) * step_s
     period = {"begin": end - length_s, "end": end, "step": step_s}
     table = "fine" if length_s <= FINE_S else "coarse"
@@ -80,9 +89,16 @@ def _chart(
         if share is None and sent:
             share = good / sent
         if share is not None:
-            columns.append({"x": index, "begin": begin, "share": share, "p50": p50, "p99": p99 or 0.0})
-    uptime = _uptime(account, period["begin"], end)
-    return {**period, "label": label, "width": width, "columns": columns, "uptime": uptime}
+            columns.append(Column(index, begin, share, p50, p99))
+    return {
+        **period,
+        "label": shown.label,
+        "width": width,
+        "columns": columns,
+        "uptime": _uptime(account, period["begin"], end),
+        "latency": latency_chart(columns, width),
+        "ticks": time_ticks(period["begin"], end, shown.tick_s),
+    }
 
 
 def _uptime(account: WindowTotals, begin: float, end: float) -> float | None:

@@ -16,14 +16,12 @@ from pathlib import Path
 from typing import Final
 
 from canaries.config import CANARY
-from canaries.history.series import COARSE_S, KEPT_S, Uptime, block_of, timed_from
+from canaries.history.series import COARSE_S, KEPT_S, Uptime, block_of, revision_of, timed_from
 
 DAY_S: Final = 86400
 DAYS: Final = round(KEPT_S / DAY_S)
 SETTLED_S: Final = 3 * COARSE_S
-"""Five minutes that ended so long ago get no more windows, but for the late results of places."""
-REVISE_S: Final = 600.0
-"""So often, the last day is read again for such results."""
+"""Five minutes that ended so long ago get no more windows, unless the series is revised."""
 
 # CROSS JOIN keeps SQLite from choosing the table as the outer loop.
 _ROWS: Final = """
@@ -78,7 +76,8 @@ class UptimeByPeriod:
         self._series = series
         self._count = count
         self._settled: dict[str, dict[int, Uptime]] = {}
-        self._settled_until = self._revised = 0.0
+        self._settled_until = 0.0
+        self._revision = 0
         self._recent: dict[str, dict[int, Uptime]] = {}
 
     def of(self, name: str, period: int) -> Uptime:
@@ -94,25 +93,21 @@ class UptimeByPeriod:
         first = int(now // self.period_s) - self._count + 1
         oldest, until = first * self.period_s, block_of(now) - SETTLED_S
         known = names & self._settled.keys()
-        if until < self._settled_until:  # the clock was set back
+        revision = revision_of(self._series)
+        # The clock was set back, or late results have corrected the past.
+        if until < self._settled_until or revision != self._revision:
             known = set()
-        kept_until = self._settled_until
-        is_revision = abs(now - self._revised) >= REVISE_S
-        if is_revision:
-            kept_until = min(kept_until, now - DAY_S) // self.period_s * self.period_s
         with scratch_database() as db:
             attach(db, self._series)
             self.timed_from = timed_from(db)
             settled = self._read(db, names - known, oldest, until)
-            settled |= self._read(db, known, max(oldest, kept_until), until)
+            settled |= self._read(db, known, max(oldest, self._settled_until), until)
             self._recent = self._read(db, names, until, block_of(now))
         for name in known:
             for period, uptime in self._settled[name].items():
-                if oldest <= period * self.period_s < kept_until:
+                if period >= first:
                     settled[name][period].add(uptime.watched_s, uptime.lost_s)
-        self._settled, self._settled_until = settled, until
-        if is_revision:
-            self._revised = now
+        self._settled, self._settled_until, self._revision = settled, until, revision
 
     def _read(
         self, db: sqlite3.Connection, names: Collection[str], begin: float, end: float

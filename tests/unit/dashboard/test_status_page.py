@@ -15,7 +15,7 @@ from canaries.history.actions import Action, record_action
 from canaries.history.catalog import Entry, QuietPeriod
 from canaries.history.incidents import Incident, Incidents
 from canaries.history.series import Series, Uptime
-from canaries.history.uptime import DAY_S, REVISE_S, UptimeByPeriod
+from canaries.history.uptime import DAY_S, UptimeByPeriod
 from canaries.status.page import StatusPage
 from tests.helpers.monitored import Monitored
 
@@ -79,8 +79,8 @@ def test_late_results_correct_a_day_that_was_settled(tmp_path: Path) -> None:
     with closing(Series(tmp_path / "series.sqlite")) as series:
         series.add_uptime({(now - 3 * DAY_S, "a"): Uptime(300, 1), (now - 3600, "a"): Uptime(300, 0)})
         uptime.catch_up({"a"}, now)
-        series.add_uptime({(now - 3300, "a"): Uptime(300, 120)})
-    uptime.catch_up({"a"}, now + REVISE_S)
+        series.replace_uptime(now - 3300, {"a": Uptime(300, 120)})
+    uptime.catch_up({"a"}, now)
     assert [uptime.of("a", day) for day in (19_997, 20_000)] == [Uptime(300, 1), Uptime(600, 120)]
 
 

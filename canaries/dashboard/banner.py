@@ -199,7 +199,8 @@ def of_endpoints(state: PageState, endpoints: EndpointsView) -> Banner:
     if failing := [tile.title for tile in warned if tile.is_failing or tile.share not in (None, 1)]:
         recovering = [tile.title for tile in tiles if tile.is_recovering]
         more = f"Recovering: {shortened(recovering)}." if recovering else "No critical alarm is on."
-        return Banner("warn", "Degraded", f"Probes fail at {shortened(failing)}.", more)
+        verb = "fail" if any(tile.is_failing for tile in warned) else "have lately failed"
+        return Banner("warn", "Degraded", f"Probes {verb} at {shortened(failing)}.", more)
     if state.customers:
         return of_customers(state)
     if endpoints.problems and endpoints.problems[0].tone == "warn":

@@ -5,7 +5,9 @@ Anything may be missing, torn, damaged or new at any moment. What cannot be read
 
 from __future__ import annotations
 
+import math
 import os
+import threading
 import time
 from collections.abc import Callable
 from contextlib import closing, suppress
@@ -48,6 +50,8 @@ FIND_EVERY_S: Final = 1.0
 STORES_EVERY_S: Final = 2.0
 BUDGETS_PER_S: Final = 50
 """So the budgets of thousands of endpoints are computed less often."""
+WAITED_FOR_MAX: Final = 50
+"""Budgets are read from the whole month once a day. For more endpoints than this, alarms must not wait for that."""
 PAST_EVERY_S: Final = 60.0
 WEEK_S: Final = 7 * 86400.0
 SIGNS: Final = (
@@ -138,11 +142,20 @@ class Follower:
             self.state.read_wall = now
             self.state.readings = store.read_newest(self.path / "canaries" / store.FILE)
         if time.monotonic() >= self._budgets_at:
-            self.state.budgets = budgets(self.path, end, read_only=self.state.read_only)
-            self._budgets_at = time.monotonic() + max(STORES_EVERY_S, len(self.state.budgets) / BUDGETS_PER_S)
+            self._budgets_at = math.inf
+            if len(self.state.catalog.endpoints) > WAITED_FOR_MAX:
+                threading.Thread(target=self._read_budgets, args=[end], name="budgets", daemon=True).start()
+            else:
+                self._read_budgets(end)
         if time.monotonic() >= self._past_at:
             self._read_past(end)
             self._past_at = time.monotonic() + PAST_EVERY_S
+
+    def _read_budgets(self, end: float) -> None:
+        try:
+            self.state.budgets = budgets(self.path, end, read_only=self.state.read_only)
+        finally:
+            self._budgets_at = time.monotonic() + max(STORES_EVERY_S, len(self.state.budgets) / BUDGETS_PER_S)
 
     def _read_past(self, end: float) -> None:
         if each_of(self.state) == ZONE:

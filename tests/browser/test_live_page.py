@@ -394,7 +394,7 @@ def test_a_team_acts_from_a_phone(browser: Any, tmp_path: Path) -> None:
         page.click("a.row")
         page.click(".figure [data-act=silence]")
         page.keyboard.type("moving\n")
-        shows(".done", "moving")
+        shows(".action-list", "moving")
     assert [(action.who, action.kind, action.subject) for action in read_actions(monitored.records)] == [
         ("<i>Ana", "acknowledge", "cfa-endpoint-shop"),
         ("<i>Ana", "note", "shop"),

@@ -59,7 +59,7 @@ def _worst(reading: SourceReading) -> str:
     totals = {subject: together(requests) for subject, requests in parts.items() if subject}
     failing = [subject for subject, requests in totals.items() if requests.server_error]
     failing.sort(key=lambda subject: -totals[subject].server_error)
-    words = ", ".join(f"{subject} {shown(totals[subject].availability)}" for subject in failing[:WORST_MAX])
+    words = ", ".join(f"{subject} ({shown(totals[subject].availability)})" for subject in failing[:WORST_MAX])
     if len(failing) > WORST_MAX:
         words += f" and {len(failing) - WORST_MAX:,} more"
     return words

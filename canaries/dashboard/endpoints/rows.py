@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from canaries.dashboard.budgets import budget_left
-from canaries.dashboard.endpoints.strips import EMPTY, worst_of
+from canaries.dashboard.endpoints.strips import EMPTY, with_present, worst_of
 from canaries.dashboard.endpoints.tiles import TONES, Tile
 from canaries.dashboard.state import PageState
 from canaries.rules.budget import ErrorBudget, most_spent
@@ -83,6 +83,8 @@ def _row(tile: Tile, strip: str, budgets: Sequence[ErrorBudget]) -> Row:
     budget_tone, budget = "none", "–"
     if budgets:
         budget_tone, budget = budget_left(most_spent(budgets, 1)[0])
+    if tile.quiet != "maintenance":
+        strip = with_present(strip, tile.share)
     latency = milliseconds(tile.p50_ms)
     return Row(tile.name, tile.title, tile.search, tile.tone, _state_of(tile), strip, latency, budget_tone, budget)
 

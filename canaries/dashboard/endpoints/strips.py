@@ -51,8 +51,16 @@ class StripReader:
         return bool(select(self._series, "SELECT 1 FROM coarse WHERE end < ? LIMIT 1", wall))
 
     def _strip(self, name: str, periods: range) -> str:
-        tones = (tone_of(self._uptime.of(name, period).share) for period in periods)
-        return "".join(str(TONES.index(tone)) for tone in tones)
+        return "".join(_digit(self._uptime.of(name, period).share) for period in periods)
+
+
+def with_present(strip: str, share: float | None) -> str:
+    """A strip whose last cell also has the latest probes, which are not stored yet."""
+    return strip[:-1] + max(strip[-1], _digit(share))
+
+
+def _digit(share: float | None) -> str:
+    return str(TONES.index(tone_of(share)))
 
 
 def worst_of(strips: Iterable[str]) -> str:

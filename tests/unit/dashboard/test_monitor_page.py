@@ -68,7 +68,7 @@ def test_each_source_has_its_worst_routes_first() -> None:
     ]
     gone, web, canaries = source_lines(state)
     assert (gone.share, canaries.share) == ("unreadable", "no traffic")
-    assert web.worst.split() == ["/pay", "50", "%,", "/a", "90", "%"]
+    assert web.worst.split() == ["/pay", "(50", "%),", "/a", "(90", "%)"]
 
 
 def test_a_group_in_trouble_is_open_and_first_and_a_big_calm_one_is_folded() -> None:

@@ -1,8 +1,11 @@
 # Blackstart's image. Required.
 image: ""
 imagePullSecrets: []
-# Values of topology.kubernetes.io/zone. Each gets a prober that raises its own alarms. Required.
+# Values of topology.kubernetes.io/zone. Each gets a prober. Required.
 zones: []
+# One of the zones. Its prober is then also the monitor: the others report to it, and it pages when they agree.
+# Without it, each prober raises its own alarms.
+monitor: ""
 # The files of --watch, --rules and --notify. 'blackstart schema watch' describes the first, which needs endpoints.
 # ${ZONE} is the prober's zone, and other variables come from the Secrets.
 watch: {version: 1}

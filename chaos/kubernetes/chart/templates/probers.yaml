@@ -8,7 +8,21 @@ volumeMounts:
   - {name: settings, mountPath: /etc/blackstart}
   - {name: scratch, mountPath: /tmp}
 {{- end }}
+{{- $monitor := include "blackstart.monitor" . }}
+{{- $settings := list .Values.watch .Values.rules .Values.notify .Values.files }}
+{{- $tokens := dict }}
+{{- if $monitor }}
+{{- $tokens = include "blackstart.tokens" . | fromJson }}
+{{- /* A pod reads the tokens at its start, so all must restart when they change. */}}
+{{- $settings = append $settings $tokens }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ .Release.Name }}-places}
+data: {{ toJson $tokens }}
+{{- end }}
 {{- range $zone := toStrings .Values.zones }}
+{{- $isMonitor := eq $zone $monitor }}
 {{- $labels := dict "app.kubernetes.io/name" "blackstart-canaries" "app.kubernetes.io/instance" $.Release.Name "zone" $zone }}
 ---
 apiVersion: apps/v1
@@ -23,7 +37,7 @@ spec:
     metadata:
       labels: {{ toJson $labels }}
       annotations:
-        checksum/settings: {{ list $.Values.watch $.Values.rules $.Values.notify $.Values.files | toJson | sha256sum | quote }}
+        checksum/settings: {{ $settings | toJson | sha256sum | quote }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9464"
     spec:
@@ -47,7 +61,25 @@ spec:
             {{- if $.Values.allowWrites }}
             - --allow-writes
             {{- end }}
-          env: [{name: HOME, value: /state}, {name: PYTHONUNBUFFERED, value: "1"}, {name: ZONE, value: {{ quote $zone }}}]
+            {{- if $monitor }}
+            - --place={{ $zone }}
+            {{- end }}
+            {{- if hasKey $tokens $zone }}
+            - --monitor=http://{{ $.Release.Name }}-monitor:9472
+            {{- end }}
+          env:
+            - {name: HOME, value: /state}
+            - {name: PYTHONUNBUFFERED, value: "1"}
+            - {name: ZONE, value: {{ quote $zone }}}
+            {{- range $place, $_ := $tokens }}
+            {{- if $isMonitor }}
+            - name: {{ include "blackstart.tokenVariable" $place }}
+              valueFrom: {secretKeyRef: {name: {{ $.Release.Name }}-places, key: {{ quote $place }}}}
+            {{- else if eq $place $zone }}
+            - name: BLACKSTART_PLACE_TOKEN
+              valueFrom: {secretKeyRef: {name: {{ $.Release.Name }}-places, key: {{ quote $place }}}}
+            {{- end }}
+            {{- end }}
           envFrom:
             {{- range $.Values.secrets }}
             - secretRef: {name: {{ quote . }}}
@@ -62,7 +94,8 @@ spec:
           command: [sh, -c, "exec python -m blackstart dashboard >/tmp/dashboard 2>&1"]
           env: [{name: HOME, value: /state}, {name: PYTHONUNBUFFERED, value: "1"}]
       volumes:
-        - {name: settings, configMap: {name: {{ $.Release.Name | quote }}}}
+        {{- /* The monitor's watch file has the same path as a prober's, by which it finds the stored history. */}}
+        - {name: settings, configMap: {name: "{{ $.Release.Name }}{{ if $isMonitor }}-monitor{{ end }}"}}
         - {name: scratch, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: state}

@@ -49,8 +49,8 @@ def objects_in(text):
     return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(text) if one}
 
 
-def rendered(helm, values, chart=CHART):
-    return objects_in(run(helm, "template", "watch", chart, "--values=-", input=json.dumps(values)))
+def rendered(helm, values, *options, chart=CHART):
+    return objects_in(run(helm, "template", "watch", chart, "--values=-", *options, input=json.dumps(values)))
 
 
 def pod_of(objects, zone):
@@ -133,6 +133,36 @@ def test_a_place_gets_only_its_own_token_and_restarts_for_a_new_one(helm):
     assert pod_of(first, 3)["metadata"]["annotations"] != pod_of(second, 3)["metadata"]["annotations"]
 
 
+def test_an_upgrade_keeps_the_installed_tokens(helm, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBECACHEDIR", str(tmp_path))
+    values = VALUES | {"monitor": "a"}
+    installed = rendered(helm, values)
+    apps = {"groupVersion": "apps/v1", "version": "v1"}
+
+    def resources(*kinds):
+        return {"resources": [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True} for kind in kinds]}
+
+    # As much of an API server as Helm needs to look up the Secret.
+    pages = {
+        "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
+        "/api": {"versions": ["v1"]},
+        "/apis": {"groups": [{"name": "apps", "versions": [apps], "preferredVersion": apps}]},
+        "/api/v1": {"groupVersion": "v1"} | resources("Secret", "ConfigMap", "Service"),
+        "/apis/apps/v1": {"groupVersion": "apps/v1"} | resources("StatefulSet"),
+        "/api/v1/namespaces/default/secrets/watch-places": installed["Secret", "watch-places"],
+    }
+
+    def answer(request):
+        page = pages.get(request.path.partition("?")[0])
+        return 200 if page else 404, json.dumps(page or {}), {"Content-Type": "application/json"}
+
+    (tmp_path / "empty").touch(0o600)
+    with answering(answer) as api:
+        cluster = [f"--kubeconfig={tmp_path}/empty", f"--kube-apiserver={api}", "--namespace=default"]
+        upgrade = ["--dry-run=server", "--is-upgrade", "--disable-openapi-validation"]
+        assert rendered(helm, values, *upgrade, *cluster) == installed
+
+
 def test_only_the_monitor_has_the_sources_and_the_settings_of_places(helm):
     watch = {"endpoints": [SHOP], "sources": [{"name": "api", "prometheus": "http://api"}], "places": {"agree": 3}}
     objects = rendered(helm, VALUES | {"monitor": "a", "watch": watch})
@@ -161,7 +191,7 @@ def notes_of(helm, tmp_path):
     chart = shutil.copytree(CHART, tmp_path / "chart")
     text = '{{ include (print .Template.BasePath "/NOTES.txt") . | quote }}'
     (chart / "templates/notes.yaml").write_text(f"kind: Notes\nmetadata:\n  name: notes\ntext: {text}")
-    return lambda values: rendered(helm, VALUES | values, chart)["Notes", "notes"]["text"]
+    return lambda values: rendered(helm, VALUES | values, chart=chart)["Notes", "notes"]["text"]
 
 
 def test_the_notes_lead_to_the_monitor_and_know_every_value(notes_of):

@@ -25,12 +25,12 @@ from tests.kubernetes.cluster import run
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 CHART = ROOT / "chaos/kubernetes/chart"
 RELEASED = Path(__file__).parent / "released"
-SHOP = {"name": "shop", "http": "http://shop"}
+SHOP = {"name": "shop", "http": "http://127.0.0.1:1"}
 VALUES = {
     "image": "blackstart",
     "zones": ["a", "west-b", 3],
     "watch": {"endpoints": [SHOP]},
-    "notify": {"receivers": [{"name": "pager", "webhook": "http://pager/${ZONE}"}]},
+    "notify": {"receivers": [{"name": "pager", "webhook": "http://127.0.0.1:1/${ZONE}"}]},
 }
 
 
@@ -112,7 +112,18 @@ def started(objects, zone, home, port):
 
 def test_released_values_install_what_they_did(helm):
     values = yaml.safe_load((RELEASED / "values.yaml").read_text())
-    assert rendered(helm, values) == objects_in((RELEASED / "manifests.yaml").read_text())
+    objects = rendered(helm, values)
+    for zone in values["zones"]:
+        del pod_of(objects, zone)["spec"]["containers"][0]["terminationMessagePolicy"]  # it only changes a status
+    assert objects == objects_in((RELEASED / "manifests.yaml").read_text())
+
+
+def test_the_termination_message_names_a_mistake_in_the_watch_file(helm, tmp_path):
+    objects = rendered(helm, VALUES | {"watch": {"intervall": "5s", "endpoints": [SHOP]}})
+    assert pod_of(objects, "a")["spec"]["containers"][0]["terminationMessagePolicy"] == "FallbackToLogsOnError"
+    with started(objects, "a", tmp_path, reserved_port()) as process:
+        assert process.wait(60) == 2
+    assert "intervall" in (tmp_path / "a/log").read_text()[-2048:]  # Kubernetes keeps so much
 
 
 def test_a_monitor_changes_nothing_that_an_upgrade_cannot_change(helm):

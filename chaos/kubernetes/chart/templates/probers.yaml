@@ -50,6 +50,7 @@ spec:
       containers:
         - name: canaries
           {{- include "blackstart.container" $ | nindent 10 }}
+          terminationMessagePolicy: FallbackToLogsOnError  # the end of its log names a mistake in the values
           command: [python, -m, blackstart, canaries, --keep-table, --metrics=9464, --listen=0.0.0.0]
           args:
             {{- range list "watch" "rules" "notify" }}{{ if get $.Values . }}

@@ -28,7 +28,7 @@ from canaries.places.collector import DELAY_S, Collector
 from canaries.places.historian import Historian, Judged
 from canaries.places.inbox import Inbox, NotJudging
 from canaries.places.journal import Journal
-from canaries.places.report import Answer, Description, Report
+from canaries.places.report import Answer, Description, Report, Slice
 from canaries.places.reporter import Unheard
 from canaries.repeats import WITHIN_S
 from canaries.watch.places import ReportedEndpoint
@@ -36,7 +36,7 @@ from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, ProbeLog
 
 AGREED: Final = "agreed.jsonl"
-COUNT_MIN_S: Final = 2.0
+COUNT_MIN_S: Final = 5.0
 """The least time between two counts of the uptime, unless slices have piled up."""
 
 
@@ -112,7 +112,10 @@ class AsMonitor(Vantage):
     def probes(self, now_s: float) -> list[Probe]:
         events, collector = self._around.fleet.events, self._collector
         self.own.probes()
-        probes = collector.take(self.inbox.arrivals(), now_s)
+        arrivals = self.inbox.arrivals()
+        probes = collector.take(arrivals, now_s)
+        if any(isinstance(record.content, Slice) for arrival in arrivals for record in arrival.report.records):
+            self._plan_count(now_s)
         self.is_outdated = collector.descriptions is not self._viewed
         events[:] = [event for event in events if event["event"] in ("note", "stall")]
         if not self.is_outdated:  # else a condition may not have its alarm yet
@@ -132,6 +135,9 @@ class AsMonitor(Vantage):
     def keep_uptime(self, end_s: float) -> None:
         now_s = self._around.now_s()
         self.own.reporter.close_slice(min(now_s, end_s + self._board.grace_s - self._around.fleet.grace_s))
+        self._plan_count(now_s)
+
+    def _plan_count(self, now_s: float) -> None:
         self._count_s = min(self._count_s, max(now_s, self._counted_s + COUNT_MIN_S))
 
     def review(self, firing: Sequence[Incident], now_s: float) -> list[AlarmChange]:

@@ -106,6 +106,7 @@ class AsMonitor(Vantage):
     def resume(self, firing: Sequence[str], incidents: Sequence[Incident]) -> None:
         static = {alarm.rule.name for alarm in self._board.alarms}
         self._place_alarms.resume(set(firing) - static, self._collector.places)
+        self._collector.resume(firing)
         keys = self._board.conditions.keys_by_name()
         self._collector.findings.resume([keys[name] for name in firing if name in keys])
 
@@ -163,7 +164,7 @@ class AsMonitor(Vantage):
             around.note(
                 f"places count requests for a source {name}: add {{name: {name}, from-places: true}} to 'sources'"
             )
-        unheard = [name for name, place in collector.places.items() if place.heard_s is None]
+        unheard = [name for name, place in collector.places.items() if place.present_since_s is None]
         return self._place_alarms.follow(complaints, unheard, now_s)
 
     def _count(self, now_s: float) -> None:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from canaries.config import CANARY
 from canaries.history.places import Places, PlaceState
 from canaries.history.timekeeper import INTERVALS_MAX
-from canaries.places.alarms import Complaint, complaints_of
+from canaries.places.alarms import DISAGREES, Complaint, complaints_of
 from canaries.places.inbox import Arrival
 from canaries.places.report import Description, Reading, Slice
 from canaries.places.roll import Findings, Place, merged
@@ -65,6 +65,10 @@ class Collector:
         self._voting.agree = agree
         self._merge()
 
+    def resume(self, firing: Collection[str]) -> None:
+        """Go on with the disagreements among these alarms."""
+        self._voting.dissenters = {name for name in self.places if f"{DISAGREES}-{name}" in firing}
+
     def _merge(self) -> None:
         descriptions, self._differing = merged(self.places.values())
         if descriptions != self.descriptions:
@@ -88,6 +92,7 @@ class Collector:
             self._voting.cast(place, probe, expires_s)
             if is_deciding and not was_gathering:
                 probes.append(self._decide(place, probe, now_s))
+        self._voting.dissenters.difference_update(self._voting.present)
         if is_deciding and was_gathering:
             probes += [self._decide(place, vote.probe, now_s) for place, vote in list(self._voting.votes(now_s))]
         return [probe for probe in probes if probe is not None]

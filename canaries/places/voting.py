@@ -75,6 +75,8 @@ class Voting:
     def __init__(self) -> None:
         self.present: Collection[str] = ()
         self.agree: int | None = None
+        self.dissenters: set[str] = set()
+        """The places that failed alone before a restart. Their first failures need no new proof of that."""
         self._ballots: dict[str, dict[str, _Ballot]] = defaultdict(lambda: defaultdict(_Ballot))
 
     def keep_only(self, probed: dict[str, Collection[str]]) -> None:
@@ -90,7 +92,7 @@ class Voting:
         votes = self._ballots[probe.endpoint_az][probe.op].votes
         vote = votes.get(place)
         if vote is None:
-            vote = votes[place] = Vote(probe, expires_s)
+            vote = votes[place] = Vote(probe, expires_s, is_disputed=place in self.dissenters and not probe.good)
         vote.probe, vote.expires_s, vote.is_counted = probe, expires_s, False
         vote.history = (vote.history << 1 | (not probe.good)) & _REMEMBERED
         if probe.good:

@@ -31,16 +31,19 @@ def rule_of(name: str, place: str, severity: Severity) -> Rule:
 
 
 def complaints_of(
-    place: Place, disputed: Mapping[str, str], allies: Collection[str], now_s: float
+    place: Place, disputed: Mapping[str, str], allies: Collection[str], now_s: float, *, is_blind: bool
 ) -> dict[str, Complaint]:
-    """By alarm, what is wrong with a place. ``disputed`` has its errors that most others do not have."""
+    """By alarm, what is wrong with a place. ``disputed`` has its errors that most others do not have.
+
+    A monitor ``is_blind`` while no place has told it of an endpoint. No other alarm would then page for their silence.
+    """
     complaints = {}
     for alarm in place.alarms:
         severity = "warning" if alarm.name == SILENT else alarm.severity  # the other places still vote
         complaints[f"{alarm.name}-{place.name}"] = Complaint(place.name, severity, alarm.why)
     if place.silent_s(now_s) >= SILENT_S:
         why = f"place {place.name} has not reported for {span(SILENT_S)}, and has no vote"
-        complaints[f"{PLACE_SILENT}-{place.name}"] = Complaint(place.name, "warning", why)
+        complaints[f"{PLACE_SILENT}-{place.name}"] = Complaint(place.name, "critical" if is_blind else "warning", why)
     if disputed:
         names = sorted(disputed)
         where = f"{shortened(names)} from {shortened(sorted({place.name, *allies}), 10)}"

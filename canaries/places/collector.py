@@ -165,10 +165,11 @@ class Collector:
             if vote.is_disputed and endpoint not in quiet:
                 disputed[name][endpoint] = error
         complaints: dict[str, Complaint] = {}
+        is_blind = not self.descriptions and all(place.heard_s is None for place in self.places.values())
         for name, place in self.places.items():
             own = disputed.get(name, {})
             allies = [other for other, errors in failing.items() if not errors.keys().isdisjoint(own)]
-            complaints |= complaints_of(place, own, allies, now_s)
+            complaints |= complaints_of(place, own, allies, now_s, is_blind=is_blind)
         return complaints, failing
 
     def state(self, failing: dict[str, dict[str, str]], booted: float, now_s: float) -> Places:

@@ -144,6 +144,8 @@ def unpacked(body: bytes, *, is_gzipped: bool) -> Report:
             body = unpacker.decompress(body, UNPACKED_BYTES_MAX)
             if unpacker.unconsumed_tail:
                 raise BadReport(f"it has over {UNPACKED_BYTES_MAX >> 20} MiB", is_too_long=True)
+            if not unpacker.eof:
+                raise BadReport("it is incomplete")
         report = msgspec.json.decode(body, type=Report)
     except (zlib.error, msgspec.DecodeError, UnicodeError, RecursionError) as error:
         where = re.search(r"at `(\$[\w.\[\]]*)`$", str(error))
@@ -163,6 +165,8 @@ def _objections(report: Report) -> Iterator[str]:
     readings = [record.content for record in report.records if isinstance(record.content, Reading)]
     if not all(_is_sound_count(*count) for reading in readings for count in reading.counts):
         yield "the counts of a source are malformed"
+    if not all(_is_sound_slice(record.content) for record in report.records if isinstance(record.content, Slice)):
+        yield "a slice of its history is malformed"
 
 
 def _is_sound_description(description: Description) -> bool:
@@ -182,6 +186,11 @@ def _is_sound_result(probe: Probe) -> bool:
     times = [probe.ms, abs(probe.boot), abs(probe.certificate_expires or 0), *(probe.phases_ms or {}).values()]
     is_short = len(probe.error or "") <= TEXT_MAX and len(probe.answer or "") <= TEXT_MAX
     return is_short and 0 <= probe.status < 1000 and min(times) >= 0 and max(times) <= 1e12
+
+
+def _is_sound_slice(content: Slice) -> bool:
+    periods = (period for own in content.exceptions.values() for period in own)
+    return all(since_s <= until_s <= content.length_s for since_s, until_s, _ in periods)
 
 
 def _is_sound_count(labels: Labels, requests: Requests) -> bool:

@@ -9,7 +9,7 @@ from collections import Counter
 from typing import Annotated, Any, Final
 
 import yaml
-from pydantic import AfterValidator, Field, model_validator
+from pydantic import AfterValidator, Field, field_validator, model_validator
 
 from blackstart._shared.documents.schema import EXACT
 from blackstart._shared.web.tls_settings import TlsSection
@@ -80,6 +80,14 @@ class PlacesSettings(Strict):
         default=None, ge=1, description="so many must say that an endpoint is down; by default most of those that vote"
     )
     endpoints: list[ReportedEndpoint] = Field(default=[], max_length=5000)
+
+    @field_validator("expected", mode="before")
+    @classmethod
+    def are_mappings(cls, expected: object) -> object:
+        """Validate their form here, since the usual message would quote a token that stands in the wrong place."""
+        if not isinstance(expected, list) or not all(isinstance(place, dict) for place in expected):
+            raise ValueError("write a list, such as [{name: zone-a, token: '${TOKEN_A}'}]")
+        return expected
 
     @model_validator(mode="after")
     def are_apart(self) -> PlacesSettings:

@@ -17,6 +17,8 @@ from canaries.conditions import ConditionRule
 from canaries.config import Endpoint
 from canaries.history.overview import Overview
 from canaries.history.series import Series
+from canaries.places.counts import FromPlaces
+from canaries.places.journal import Journal
 from canaries.rules.budget import SERIES, budgets
 from canaries.rules.objective import Objective
 from canaries.sources.access_log.source import AccessLog
@@ -119,6 +121,22 @@ def _source(name: str, situation: str, directory: Path) -> str:
         return _word(rig)
 
 
+def _from_places(_: object, situation: str, directory: Path) -> str:
+    """No place sends counts; in ``truncated``, the journal cannot be read."""
+    source = SecondSource.model_validate({"name": "second", "from-places": True, "alarms": True})
+    with closing(Journal(directory)) as journal:
+        if situation == "truncated":
+            journal.close()
+            journal.path.write_bytes(journal.path.read_bytes()[:200])
+        reader = FromPlaces(journal, source.name, "")
+        with (
+            closing(Overview(directory, ONE, "t", [source], open_source=lambda *_: reader)) as overview,
+            canary_rig(directory, overview=overview) as rig,
+        ):
+            rig.play(35, 200)
+            return _word(rig)
+
+
 def _budget(method: str, situation: str, directory: Path) -> str:
     """``late``: the newest window is hours old, so there is no burn rate, which ``alarms budgets --check`` refuses."""
     slices = {"timeSliceTarget": 0.9} if method == "Timeslices" else {}
@@ -166,6 +184,7 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
         f"source {name}": _cases(_source, name, "empty truncated unanswered crash")
         for name in ("prometheus", "histories")
     },
+    "source from_places": _cases(_from_places, None, "empty truncated"),
     # These can tell an idle service from a mistake, and show "no traffic".
     **{f"source {name}": _cases(_source, name, "truncated unanswered crash") for name in ("access_log", "routers")},
     **{f"error budget {method}": _cases(_budget, method, "empty late truncated") for method in METHODS},

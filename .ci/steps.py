@@ -212,7 +212,13 @@ STEPS = {
             "customers",
             2,
             slow("-n 2 tests/e2e/customers"),
-            "canaries/{places,repeats.py,sources,stalls.py} reports/customers.py",
+            "canaries/{repeats.py,sources,stalls.py} reports/customers.py",
+        ),
+        Step(
+            "places",
+            3,
+            slow(f"-n 2 tests/e2e/places {PODS}/test_chart_values.py"),
+            "canaries/places chaos/kubernetes/chart",
         ),
         Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
         Step(

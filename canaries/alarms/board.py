@@ -287,12 +287,12 @@ class AlarmBoard:
                 if window.end_s > oldest_s:
                     alarm.take(window)
             alarm.firing = alarm.rule.name in on
-        if self.policies:
-            names = {endpoint: self.alarm_name(endpoint) for endpoint in (TOGETHER, *self.zones)}
-            known = courses or {}
-            open_ones = {endpoint: known.get(name, Course(begin_s)) for endpoint, name in names.items() if name in on}
-            recent = [window for window in windows if window.end_s > begin_s - (OF + 1) * self.windows.length_s]
-            self.endpoints.resume(recent, Left(open_ones, cleared_s or {}, left_s))
+        # Also without endpoints: a monitor may learn them only from its places.
+        names = {endpoint: self.alarm_name(endpoint) for endpoint in (TOGETHER, *self.zones)}
+        known = courses or {}
+        open_ones = {endpoint: known.get(name, Course(begin_s)) for endpoint, name in names.items() if name in on}
+        recent = [window for window in windows if window.end_s > begin_s - (OF + 1) * self.windows.length_s]
+        self.endpoints.resume(recent, Left(open_ones, cleared_s or {}, left_s))
 
     @property
     def look_back_s(self) -> float:

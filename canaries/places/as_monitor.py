@@ -85,9 +85,11 @@ class AsMonitor(Vantage):
         settings, own = written.places, super().view(written)
         assert settings is not None
         self.inbox.tokens = {place.name: place.token for place in settings.expected}
-        self.own.describe(own)
+        own_descriptions = self.own.describe(own)
         names = [*self.inbox.tokens, *([self._own_place] if own.endpoints else [])]
         self._collector.expect(names, settings.agree, self._around.now_s())
+        if own.endpoints:  # before its first report, or their alarms would be taken for gone
+            self._collector.describe(self._own_place, own_descriptions)
         self._viewed, self.is_outdated = self._collector.descriptions, False
 
         said = {one.name: one for one in settings.endpoints}

@@ -40,8 +40,8 @@ class Reporting:
         self._thread = ExitStack()
         self._is_to_start = is_threaded
 
-    def describe(self, view: View) -> None:
-        """Report the endpoints of the fleet from now on."""
+    def describe(self, view: View) -> list[Description]:
+        """Report the endpoints of the fleet from now on, as they are returned."""
         reading = self._fleet.only_reading
         descriptions = [_description_of(self._fleet, one, view, one.az in reading) for one in view.endpoints]
         policies = {
@@ -49,6 +49,7 @@ class Reporting:
             for one in descriptions
         }
         self.reporter.describe(descriptions, policies)
+        return descriptions
 
     def probes(self) -> list[Probe]:
         """The fleet's new ones, which are reported."""

@@ -65,6 +65,17 @@ class Collector:
         self._voting.agree = agree
         self._merge()
 
+    def describe(self, place: str, descriptions: Sequence[Description]) -> None:
+        """Note what a place probes, without a report."""
+        self._take_descriptions(self.places[place], descriptions)
+        self._merge()
+
+    def _take_descriptions(self, place: Place, descriptions: Sequence[Description]) -> None:
+        by_name = {one.entry.name: one for one in descriptions}
+        if by_name != place.descriptions:
+            place.descriptions = by_name
+            self.on_described(place.name, descriptions)
+
     def resume(self, firing: Collection[str]) -> None:
         """Go on with the disagreements among these alarms."""
         self._voting.dissenters = {name for name in self.places if f"{DISAGREES}-{name}" in firing}
@@ -103,10 +114,7 @@ class Collector:
             place.present_since_s = None
         if report.descriptions is not None:
             place.present_since_s = arrival.at_s if place.present_since_s is None else place.present_since_s
-            descriptions = {one.entry.name: one for one in report.descriptions}
-            if descriptions != place.descriptions:
-                place.descriptions = descriptions
-                self.on_described(place.name, report.descriptions)
+            self._take_descriptions(place, report.descriptions)
         place.heard_s, place.alarms, place.waiting = arrival.at_s, report.alarms, report.waiting
         place.clock_ahead_s = report.wall - arrival.wall
         place.conditions = {(one.endpoint, one.kind): one.why for one in report.conditions}

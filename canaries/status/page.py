@@ -5,12 +5,13 @@ Of the user's words, the template gets only titles, groups and the texts of note
 
 from __future__ import annotations
 
+import math
 import sqlite3
 import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -158,22 +159,24 @@ def _state_during(incident: Incident) -> str:
 
 
 def _incident_rows(incidents: Sequence[Incident], titles: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Open incidents, then the newest. Those that began and ended in the same minutes make one row."""
-    rows: dict[tuple[bool, float, float, str], dict[str, Any]] = {}
+    """Open incidents, then the newest. Those that overlap, and began and ended in the same minutes, make one row."""
+    rows: dict[tuple[bool, float, float, str], list[dict[str, Any]]] = defaultdict(list)
     outages = defaultdict(list)
     for incident in incidents:
         if _state_during(incident) == "outage":
             outages[incident.endpoint].append(incident)
-    for incident in incidents:
+    for incident in sorted(incidents, key=attrgetter("began")):
         state = _state_during(incident)
         if incident.endpoint not in titles or state == "operational":
             continue
         if incident.topic == "latency" and any(_explains(outage, incident) for outage in outages[incident.endpoint]):
             continue
         key = (incident.ended is None, incident.began // SAME_TIME_S, (incident.ended or 0) // SAME_TIME_S, state)
-        row = rows.setdefault(key, _row(state, incident.began, incident.ended, {}))
-        row["titles"][incident.endpoint] = titles[incident.endpoint]
-    return [rows[key] for key in sorted(rows, reverse=True)]
+        alike = rows[key]
+        if not alike or (alike[-1]["end"] or math.inf) < incident.began:
+            alike.append(_row(state, incident.began, incident.ended, {}))
+        alike[-1]["titles"][incident.endpoint] = titles[incident.endpoint]
+    return [row for key in sorted(rows, reverse=True) for row in reversed(rows[key])]
 
 
 def _row(state: str, begin: float, end: float | None, titles: dict[str, str]) -> dict[str, Any]:

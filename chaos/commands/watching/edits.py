@@ -236,7 +236,7 @@ def _fixed_parts(wanted: WatchRequest) -> dict[str, object]:
 def plan_for(wanted: WatchRequest, place: str) -> Plan:
     """The part of the run's plan that follows the watch file."""
     places = [one.name for one in wanted.watchlist.places.expected] if wanted.watchlist.places else []
-    return plan_of(wanted.endpoints, wanted.watch_file, wanted.name, place, places)
+    return plan_of(wanted.endpoints, wanted.watch_file, wanted.name, "" if places else place, places)
 
 
 def _names(wanted: WatchRequest) -> set[str]:

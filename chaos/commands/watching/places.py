@@ -26,6 +26,7 @@ from canaries.watch.places import TOKEN_VARIABLE, PlacesSettings, checked_token
 from chaos.commands.terminal import console
 from chaos.commands.watching.dashboard import bound
 from chaos.commands.watching.request import WatchRequest
+from reports.phrases import shortened
 
 PlaceOption = Annotated[
     str | None, typer.Option(metavar="NAME", help="Where these canaries run, such as a zone; a label of their alarms.")
@@ -130,5 +131,7 @@ def collecting(vantage: Vantage, role: Role, listener: socket.socket | None) -> 
         BackgroundServer("places", routes_of(vantage.inbox), listener, limit_concurrency=500, **files)
     ) as server:
         server.start()
-        console().print(f"places report at {'https' if tls else 'http'}://{role.places.listen}", soft_wrap=True)
+        url = f"{'https' if tls else 'http'}://{role.places.listen}"
+        expected = shortened([place.name for place in role.places.expected])
+        console().print(f"places report at {url}; it expects {expected}", soft_wrap=True)
         yield

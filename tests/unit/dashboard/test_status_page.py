@@ -84,6 +84,18 @@ def test_late_results_correct_a_day_that_was_settled(tmp_path: Path) -> None:
     assert [uptime.of("a", day) for day in (19_997, 20_000)] == [Uptime(300, 1), Uptime(600, 120)]
 
 
+def test_two_outages_in_one_minute_are_two_rows(tmp_path: Path) -> None:
+    run = Monitored(tmp_path, [Entry(name=name, title=name.upper(), public=True) for name in "ab"])
+    minute = time.time() // 60 * 60 - 600
+    with closing(Incidents(run.records)) as incidents:
+        for name, begin, end in (("a", 1, 13), ("b", 20, 49)):
+            incident = Incident(name, minute + begin, name, "availability", "critical", "")
+            incidents.add_alarm(incident._replace(cleared=minute + end))
+    StatusPage(tmp_path, "Acme", run.records).write(run.catalog, [], (), time.time())
+    text = (tmp_path / "index.html").read_text()
+    assert text.index("(29 s)") < text.index("(12 s)")
+
+
 def test_a_note_stands_with_its_incident_as_text_and_without_its_author(tmp_path: Path) -> None:
     entries = [Entry(name="a", title="Shop", public=True), Entry(name="private")]
     run, now = Monitored(tmp_path, entries), time.time()

@@ -100,6 +100,18 @@ def test_a_restart_pages_nobody(world, name, down):
     assert world.uptime()[1] == approx(130 * len(down), abs=5)
 
 
+def test_the_alarms_of_a_monitors_own_endpoints_go_on_before_any_report(planned):
+    planned.expect(own=["web", "api"])
+    alarms = ["cfa-availability", "cfa-endpoint-api", "cfa-endpoint-web"]
+    planned.monitor.start()
+    assert sorted(of_monitor(planned.play(100, "web", "api"))) == [f"{name} fired" for name in alarms]
+    planned.monitor.stop()
+    planned.monitor.vantage.journal.path.unlink()  # as if it had stood alone so far
+    planned.monitor.start()
+    assert of_monitor(planned.play(40, "web", "api")) == []
+    assert sorted(of_monitor(planned.play(60))) == [f"{name} cleared" for name in alarms]
+
+
 def test_a_restart_of_the_monitor_keeps_its_warnings(world):
     world["c"].stop()
     world["b"].failing = {"web"}

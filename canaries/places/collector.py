@@ -74,6 +74,7 @@ class Collector:
         by_name = {one.entry.name: one for one in descriptions}
         if by_name != place.descriptions:
             place.descriptions = by_name
+            place.taken = {key: sent for key, sent in place.taken.items() if key[0] in by_name}
             self.on_described(place.name, descriptions)
 
     def resume(self, firing: Collection[str]) -> None:
@@ -142,15 +143,18 @@ class Collector:
     def _results(self, arrivals: Sequence[Arrival], now_s: float) -> Iterator[tuple[str, Probe, float]]:
         """Yield each fresh result on the monitor's clock, with its place and the time until which it is a vote."""
         for arrival in arrivals:
-            report = arrival.report
-            descriptions, news = self.places[report.place].descriptions, {probe.boot for probe in report.results}
-            for probe in (*(probe for probe in report.latest if probe.boot not in news), *report.results):
-                if description := descriptions.get(probe.endpoint_az):
-                    sent_s = min(probe.boot + arrival.offset_s, now_s)
-                    fresh_s = INTERVALS_MAX * description.entry.interval_s + description.endpoint.limit_s + DELAY_S
-                    url = self.descriptions[probe.endpoint_az].endpoint.url
-                    if sent_s + fresh_s > now_s:
-                        yield report.place, replace(probe, boot=sent_s, az=CANARY, endpoint=url), sent_s + fresh_s
+            place = self.places[arrival.report.place]
+            for probe in (*arrival.report.results, *arrival.report.latest):
+                description, key = place.descriptions.get(probe.endpoint_az), (probe.endpoint_az, probe.op)
+                # After each failed report, a place sends its latest results again. One failure must stay one.
+                if description is None or place.taken.get(key) == probe.boot:
+                    continue
+                place.taken[key] = probe.boot
+                sent_s = min(probe.boot + arrival.offset_s, now_s)
+                fresh_s = INTERVALS_MAX * description.entry.interval_s + description.endpoint.limit_s + DELAY_S
+                url = self.descriptions[probe.endpoint_az].endpoint.url
+                if sent_s + fresh_s > now_s:
+                    yield place.name, replace(probe, boot=sent_s, az=CANARY, endpoint=url), sent_s + fresh_s
 
     def _decide(self, place: str, probe: Probe, now_s: float) -> Probe | None:
         description = self.descriptions[probe.endpoint_az]

@@ -32,6 +32,8 @@ class Place:
     """Since when it has reported without a gap, with its latest results."""
     sliced_s: float = float("-inf")
     """The end of its newest slice."""
+    taken: dict[tuple[str, str], float] = field(default_factory=dict)
+    """By endpoint and step, the time of its last result, on its own clock."""
     conditions: dict[ConditionKey, str] = field(default_factory=dict)
     alarms: Sequence[OwnAlarm] = ()
     clock_ahead_s: float = 0.0

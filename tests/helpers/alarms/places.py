@@ -27,6 +27,9 @@ from chaos.commands.watching.edits import Edits
 from chaos.commands.watching.request import wanted_by
 from tests.helpers.alarms.monitor import Sources, probe_of, url
 
+DATABASE = {"name": "db", "client": "redis", "host": "127.0.0.1"}
+"""An endpoint with two steps, whose probes are not repeated, and whose data can be lost."""
+
 
 def token_of(place):
     return f"token-of-{place}-0123456789"
@@ -45,6 +48,7 @@ class Host:
         """By how much its wall clock is wrong."""
         self.failing = set()
         """The endpoints that it cannot reach."""
+        self.latency_ms = 1.0
         self.is_cut_off = False
         """From the monitor."""
         self.hangs = False
@@ -87,7 +91,7 @@ class Host:
         else:
             self.vantage = AsMonitor(self.records, self.name, is_threaded=False)
         self.fleet = fleet_on(self.run, wanted.endpoints, wanted, self.edits.current.writers.orders, self.home)
-        self._repeats = Repeats([endpoint.az for endpoint in wanted.endpoints])
+        self._repeats = Repeats([endpoint.az for endpoint in wanted.endpoints if len(endpoint.steps) == 1])
         series = Series(self.records / "series.sqlite", lambda: self.wall_of(self.boot_s()))
         overview = overview_of(self.run, wanted.endpoints, wanted, self.vantage)
         self.watch = loop.CanaryWatch(
@@ -138,10 +142,12 @@ class Host:
         due = {one.az: {} for one in self.fleet.endpoints if since_s % one.interval_s < world.step_s}
         due = {name: {"repeat": True} for name, _ in self._repeats.due(self.boot_s())} | due
         probes = []
-        for name, fields in due.items():
-            good = name not in self.failing and name not in world.down
-            self._repeats.take(name, sent_s, good=good)
-            probes.append(probe_of(name, sent_s, good, **fields))
+        for endpoint in (one for one in self.fleet.endpoints if one.az in due):
+            name = endpoint.az
+            for op, _ in endpoint.steps:
+                good = name not in self.failing and name not in world.down
+                self._repeats.take(name, sent_s, good=good)
+                probes.append(probe_of(name, sent_s, good, ms=self.latency_ms, op=op, **due[name]))
         return probes
 
     def find(self, endpoint, kind, why):

@@ -1,9 +1,9 @@
 """Somebody is paged, and nothing is lost, while the monitor, a place or the link between them is away."""
 
 import pytest
-from pytest import approx
 
 from canaries.history.incidents import read_incidents
+from tests.helpers.alarms.places import DATABASE
 
 FIRED, CLEARED = "cfa-endpoint-web fired", "cfa-endpoint-web cleared"
 
@@ -32,8 +32,8 @@ def test_the_monitor_and_a_place_lose_power_and_meanwhile_the_service_dies(world
     world.monitor.start()
     world["c"].start()
     assert world.play(200) == ["a: blackstart-monitor-silent cleared", "b: blackstart-monitor-silent cleared"]
-    assert world.outages() == [approx((105, 165), abs=7)]
-    assert world.uptime()[1] == approx(60, abs=7)
+    assert world.outages() == [pytest.approx((105, 165), abs=7)]
+    assert world.uptime()[1] == pytest.approx(60, abs=7)
     assert world.uptime()[0] > world.elapsed_s - 130
 
 
@@ -44,7 +44,7 @@ def test_an_outage_that_still_lasts_pages_and_keeps_its_beginning(world):
     assert of_monitor(world.play(140, "web")) == [FIRED]
     pages = world.play(160)
     assert of_monitor(pages) == of_place("a", pages) == [CLEARED]
-    assert world.outages() == [approx((25, 285), abs=7)]
+    assert world.outages() == [pytest.approx((25, 285), abs=7)]
 
 
 def test_an_outage_that_ends_while_the_monitor_is_away_keeps_its_end(world):
@@ -54,7 +54,7 @@ def test_an_outage_that_ends_while_the_monitor_is_away_keeps_its_end(world):
     world.play(120)
     world.monitor.start()
     assert of_monitor(world.play(200)) == [CLEARED]
-    assert world.outages() == [approx((25, 115), abs=7)]
+    assert world.outages() == [pytest.approx((25, 115), abs=7)]
 
 
 def test_late_results_overrule_the_only_voter(world):
@@ -77,8 +77,8 @@ def test_late_results_show_an_outage_and_page_nobody(world):
     world.play(140)
     cut_off(world, "bc", False)
     assert of_monitor(world.play(140)) == []
-    assert world.outages() == [approx((25, 105), abs=7)]
-    assert world.uptime()[1] == approx(77, abs=5)
+    assert world.outages() == [pytest.approx((25, 105), abs=7)]
+    assert world.uptime()[1] == pytest.approx(77, abs=5)
 
 
 def test_places_page_while_the_loop_of_the_monitor_hangs(world):
@@ -96,8 +96,8 @@ def test_a_restart_pages_nobody(world, name, down):
     host.start()
     assert pages + world.play(60, *down) == []
     assert world.play(160) == [CLEARED] * len(down)
-    assert world.outages() == [approx((25, 155), abs=7)] * len(down)
-    assert world.uptime()[1] == approx(130 * len(down), abs=5)
+    assert world.outages() == [pytest.approx((25, 155), abs=7)] * len(down)
+    assert world.uptime()[1] == pytest.approx(130 * len(down), abs=5)
 
 
 def test_the_alarms_of_a_monitors_own_endpoints_go_on_before_any_report(planned):
@@ -133,7 +133,7 @@ def test_a_place_keeps_its_records_across_a_power_cut(world):
     for host in world.hosts:
         host.start()
     assert of_monitor(world.play(160)) == []
-    assert world.outages() == [approx((25, 85), abs=7)]
+    assert world.outages() == [pytest.approx((25, 85), abs=7)]
 
 
 def test_a_place_reports_its_own_alarms(world):
@@ -150,7 +150,7 @@ class TestLostData:
     @pytest.fixture
     def world(self, planned):
         for place in planned.places.values():
-            place.write({"name": "db", "client": "redis", "host": "127.0.0.1"})
+            place.write(DATABASE)
         planned.start()
         return planned
 
@@ -176,3 +176,16 @@ class TestLostData:
         world.monitor.start()
         assert of_monitor(world.play(30)) == ["data-lost-db fired", "data-lost-db cleared"]
         assert [one.topic for one in read_incidents(world.monitor.records, "db")] == ["data"]
+
+
+def test_a_link_that_comes_and_goes_makes_no_outage_of_one_failure(planned):
+    for place in planned.places.values():
+        place.write(DATABASE, interval=300)
+    planned.start()
+    pages = planned.play(270) + planned.play(20, "db")
+    for _ in range(8):
+        cut_off(planned, "abc")
+        pages += planned.play(2)
+        cut_off(planned, "abc", False)
+        pages += planned.play(12)
+    assert pages == []

@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime
 
-from pytest import approx
+import pytest
 
 from canaries.history.catalog import read_catalog
 from tests.helpers.alarms.monitor import url
@@ -21,7 +21,7 @@ def test_the_maintenance_of_the_monitor_counts(planned):
     planned.expect(maintenance=maintenance(planned))
     planned.start()
     assert planned.play(50) + planned.play(80, "web") + planned.play(160) == []
-    assert planned.uptime() == approx((planned.uptime("api")[0] - 120, 0), abs=1)
+    assert planned.uptime() == pytest.approx((planned.uptime("api")[0] - 120, 0), abs=1)
     assert planned.outages() == []
 
 
@@ -40,7 +40,7 @@ def test_that_of_the_places_does_not(planned):
         place.write("web", "api", maintenance=maintenance(planned))
     planned.start()
     assert planned.play(50) + planned.play(80, "web") + planned.play(160) == [FIRED, CLEARED]
-    assert planned.uptime()[1] == approx(80, abs=5)
+    assert planned.uptime()[1] == pytest.approx(80, abs=5)
 
 
 def test_only_the_monitor_makes_an_endpoint_public(planned):

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from canaries.config import CANARY
 from canaries.history.places import Places, PlaceState
 from canaries.history.timekeeper import INTERVALS_MAX
-from canaries.places.alarms import DISAGREES, Complaint, complaints_of
-from canaries.places.inbox import Arrival
+from canaries.places.alarms import DISAGREES, SILENT_S, Complaint, complaints_of
+from canaries.places.inbox import JUDGING_S, Arrival
 from canaries.places.report import Description, Reading, Slice
 from canaries.places.roll import Findings, Place, merged
 from canaries.places.voting import Voting
@@ -49,6 +49,7 @@ class Collector:
         self._voting = Voting()
         self._differing: dict[str, list[str]] = {}
         self._gathering_until_s: float | None = math.inf
+        self._taken_s = math.inf
         self._voters: dict[str, set[str]] = {}
 
     @property
@@ -89,6 +90,9 @@ class Collector:
 
     def take(self, arrivals: Sequence[Arrival], now_s: float) -> list[Probe]:
         """The agreed probes that follow from some reports."""
+        if now_s - self._taken_s > JUDGING_S:
+            self._wait_anew(now_s)
+        self._taken_s = now_s
         arrivals = [arrival for arrival in arrivals if arrival.report.place in self.places]
         for arrival in arrivals:
             self._take_state(self.places[arrival.report.place], arrival)
@@ -108,6 +112,12 @@ class Collector:
         if is_deciding and was_gathering:
             probes += [self._decide(place, vote.probe, now_s) for place, vote in list(self._voting.votes(now_s))]
         return [probe for probe in probes if probe is not None]
+
+    def _wait_anew(self, now_s: float) -> None:
+        """Give the places as much time as after a restart: it is the monitor that has hung or slept."""
+        for place in self.places.values():
+            if place.silent_s(self._taken_s) < SILENT_S:
+                place.listed_s = now_s
 
     def _take_state(self, place: Place, arrival: Arrival) -> None:
         report = arrival.report

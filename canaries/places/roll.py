@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -25,12 +26,12 @@ class Place:
 
     name: str
     listed_s: float
-    """Since when it is expected."""
+    """Since when it is expected, and the monitor has listened without a pause."""
     descriptions: dict[str, Description] = field(default_factory=dict)
     heard_s: float | None = None
     present_since_s: float | None = None
     """Since when it has reported without a gap, with its latest results."""
-    sliced_s: float = float("-inf")
+    sliced_s: float = -math.inf
     """The end of its newest slice."""
     taken: dict[tuple[str, str], float] = field(default_factory=dict)
     """By endpoint and step, the time of its last result, on its own clock."""
@@ -40,10 +41,10 @@ class Place:
     waiting: int = 0
 
     def is_present(self, now_s: float) -> bool:
-        return self.present_since_s is not None and self.silent_s(now_s) < LAPSE_S
+        return self.present_since_s is not None and now_s - (self.heard_s or -math.inf) < LAPSE_S
 
     def silent_s(self, now_s: float) -> float:
-        return now_s - (self.listed_s if self.heard_s is None else self.heard_s)
+        return now_s - max(self.listed_s, self.heard_s or -math.inf)
 
     @property
     def digest(self) -> str:

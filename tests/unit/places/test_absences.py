@@ -84,6 +84,8 @@ def test_late_results_show_an_outage_and_page_nobody(world):
 def test_places_page_while_the_loop_of_the_monitor_hangs(world):
     world.monitor.hangs = True
     assert of_place("a", world.play(60)) == ["blackstart-monitor-silent fired"]
+    world.monitor.hangs = False
+    assert world.play(60) == [f"{name}: blackstart-monitor-silent cleared" for name in "abc"]
 
 
 @pytest.mark.parametrize("name", ["monitor", "a"])

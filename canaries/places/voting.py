@@ -97,7 +97,7 @@ class Voting:
         vote.history = (vote.history << 1 | (not probe.good)) & _REMEMBERED
         if probe.good:
             vote.failing_since_s = vote.contradicted_s = math.inf
-            vote.is_disputed &= not vote.has_in_a_row(SUCCESSES, failed=False)
+            vote.is_disputed &= vote.is_flaky or not vote.has_in_a_row(SUCCESSES, failed=False)
         else:
             vote.failing_since_s = min(vote.failing_since_s, probe.boot)
 

@@ -1,9 +1,11 @@
 """A monitor pages when its places agree, and warns when they do not."""
 
+import random
+
 import pytest
-from pytest import approx
 
 from tests.helpers.alarms.monitor import url
+from tests.helpers.alarms.places import DATABASE
 
 FIRED, CLEARED = "cfa-endpoint-web fired", "cfa-endpoint-web cleared"
 
@@ -13,8 +15,8 @@ def one_outage(world):
     began = world.elapsed_s
     assert world.play(60, "web") == [FIRED]
     assert world.play(160) == [CLEARED]
-    assert world.outages() == [approx((began + 5, began + 65), abs=7)]
-    assert world.uptime()[1] == approx(60, abs=7)
+    assert world.outages() == [pytest.approx((began + 5, began + 65), abs=7)]
+    assert world.uptime()[1] == pytest.approx(60, abs=7)
     assert world.uptime("api")[1] == 0
 
 
@@ -120,7 +122,7 @@ def test_one_outage_stays_one_alarm_when_the_voters_change(world):
         pages += world.play(40, "web")
     pages += world.play(160)
     assert [page for page in pages if "place-silent" not in page] == [FIRED, CLEARED]
-    assert world.outages() == [approx((25, 275), abs=7)]
+    assert world.outages() == [pytest.approx((25, 275), abs=7)]
 
 
 def test_rare_probes_page_once(planned):
@@ -131,6 +133,37 @@ def test_rare_probes_page_once(planned):
     assert planned.play(120) == []
     assert planned.play(160, "web") == [FIRED]
     assert planned.play(80) == [CLEARED]
+
+
+def test_an_endpoint_with_several_steps_pages_once(planned):
+    for place in planned.places.values():
+        place.write(DATABASE | {"name": "web"}, "api")
+    planned.start()
+    one_outage(planned)
+
+
+@pytest.mark.parametrize(
+    ("names", "share", "pages"),
+    [("abc", 0.03, []), ("abc", 0.3, [FIRED]), ("a", 0.5, ["blackstart-place-disagrees-a fired"])],
+)
+def test_scattered_failures_page_only_when_most_places_have_many(world, names, share, pages):
+    chance, told = random.Random(1), []
+    for _ in range(60):
+        for name in names:
+            world[name].failing = {"web"} if chance.random() < share else set()
+        told += world.play(10)
+    assert [page for page in told if "cfa-availability" not in page] == pages
+
+
+@pytest.mark.parametrize(("names", "pages"), [("a", []), ("ab", ["slow-web fired"])])
+def test_an_endpoint_is_slow_when_most_places_say_so(planned, names, pages):
+    planned.expect(window="30s")
+    for place in planned.places.values():
+        place.write(url("web", latency=0.5), interval=2)
+    planned.start()
+    for name in names:
+        planned[name].latency_ms = 900.0
+    assert planned.play(120) == pages
 
 
 def test_a_monitor_with_endpoints_is_one_more_place(planned):

@@ -27,6 +27,8 @@ UNPACKED_BYTES_MAX: Final = 32 << 20
 RESULTS_MAX: Final = 50_000
 RECORDS_MAX: Final = 500
 TEXT_MAX: Final = 1000
+LABEL_MAX: Final = 255
+ALARMS_MAX: Final = 20
 KEPT_S: Final = 3 * 86400.0
 """The age up to which records are delivered."""
 SLICE_MAX_S: Final = 300.0
@@ -115,7 +117,7 @@ class Report(Struct, frozen=True, kw_only=True, omit_defaults=True):
     results: Annotated[list[Probe], Meta(max_length=RESULTS_MAX)] = []
     undecided: Annotated[list[Name], Meta(max_length=PAGES_MAX)] = []
     conditions: Annotated[list[Condition], Meta(max_length=2 * PAGES_MAX)] = []
-    alarms: Annotated[list[OwnAlarm], Meta(max_length=20)] = []
+    alarms: Annotated[list[OwnAlarm], Meta(max_length=ALARMS_MAX)] = []
     """Both are all that hold now."""
     records: Annotated[list[Record], Meta(max_length=RECORDS_MAX)] = []
     waiting: Annotated[int, Meta(ge=0, le=10**9)] = 0
@@ -162,11 +164,15 @@ def _objections(report: Report) -> Iterator[str]:
         yield "the description of an endpoint is malformed"
     if not all(_is_sound_result(probe) for probe in (*report.results, *report.latest)):
         yield "a result is malformed"
-    readings = [record.content for record in report.records if isinstance(record.content, Reading)]
-    if not all(_is_sound_count(*count) for reading in readings for count in reading.counts):
-        yield "the counts of a source are malformed"
-    if not all(_is_sound_slice(record.content) for record in report.records if isinstance(record.content, Slice)):
-        yield "a slice of its history is malformed"
+    if not all(is_sound(record.content) for record in report.records):
+        yield "a record is malformed"
+
+
+def is_sound(content: Slice | Reading | Condition) -> bool:
+    """Whether the monitor accepts a record that has this content."""
+    if isinstance(content, Reading):
+        return all(_is_sound_count(*count) for count in content.counts)
+    return isinstance(content, Condition) or _is_sound_slice(content)
 
 
 def _is_sound_description(description: Description) -> bool:
@@ -195,4 +201,4 @@ def _is_sound_slice(content: Slice) -> bool:
 
 def _is_sound_count(labels: Labels, requests: Requests) -> bool:
     numbers = (requests.ok, requests.client_error, requests.throttled, requests.server_error)
-    return max(map(len, labels)) <= 255 and min(numbers) >= 0 and max(numbers) <= 1e12
+    return max(map(len, labels)) <= LABEL_MAX and min(numbers) >= 0 and max(numbers) <= 1e12

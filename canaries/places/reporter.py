@@ -15,6 +15,8 @@ from canaries.alarms.health import Policy
 from canaries.conditions import OF_DATA
 from canaries.history.timekeeper import Timekeeper
 from canaries.places.report import (
+    ALARMS_MAX,
+    LABEL_MAX,
     RESULTS_MAX,
     SLICE_MAX_S,
     TEXT_MAX,
@@ -29,7 +31,7 @@ from canaries.places.report import (
     Slice,
 )
 from canaries.places.spool import Content, Spool
-from canaries.sources.counts import SourceReading
+from canaries.sources.counts import Counts, Labels, Requests, SourceReading
 from reports.rundir.probes import Probe
 
 REPORT_S: Final = 1.0
@@ -112,9 +114,9 @@ class Reporter:
             return  # the place's own alarm tells of that
         counts = reading.counts
         for block, earlier in counts.earlier.items():
-            late = Reading(reading.source, 0.0, list(earlier.items()), earlier.unanswered)
+            late = Reading(reading.source, 0.0, _shortened_counts(earlier), earlier.unanswered)
             self._unspooled.append((late, block - 1 - self._wall_of(0.0)))
-        content = Reading(reading.source, reading.window_s, list(counts.items()), counts.unanswered)
+        content = Reading(reading.source, reading.window_s, _shortened_counts(counts), counts.unanswered)
         self._unspooled.append((content, reading.end_s))
 
     def close_slice(self, end_s: float) -> None:
@@ -150,7 +152,7 @@ class Reporter:
                 results=list(self._results) if not self.problem else [],
                 undecided=sorted(self._undecided),
                 conditions=list(self._conditions.values()),
-                alarms=self.alarms,
+                alarms=self.alarms[:ALARMS_MAX],
                 records=records,
                 waiting=waiting,
             )
@@ -190,4 +192,10 @@ def _append(periods: list[Period], period: Period) -> None:
 def _shortened(probe: Probe) -> Probe:
     """A result without what the monitor knows already, or does not need."""
     error = probe.error and probe.error[:TEXT_MAX]
-    return replace(probe, az="", endpoint="", key="", error=error, answer=probe.answer or UNSET)
+    answer = (probe.answer or "")[:TEXT_MAX]
+    return replace(probe, az="", endpoint="", key="", error=error, answer=answer or UNSET)
+
+
+def _shortened_counts(counts: Counts) -> list[tuple[Labels, Requests]]:
+    """With labels that fit into a report. Customers choose the paths that become routes."""
+    return [(Labels(*(text[:LABEL_MAX] for text in labels)), requests) for labels, requests in counts.items()]

@@ -15,7 +15,7 @@ import msgspec
 
 from blackstart._shared.boot_id import host_boot_id
 from canaries.history.series import Database
-from canaries.places.report import KEPT_S, RECORDS_MAX, Condition, Reading, Record, Slice
+from canaries.places.report import KEPT_S, RECORDS_MAX, Condition, Reading, Record, Slice, is_sound
 
 FILE: Final = "spool.sqlite"
 BYTES_MAX: Final = 64 << 20
@@ -98,10 +98,13 @@ class Spool(Database):
                 break
             try:
                 text = zlib.decompress(row.content)
-                records.append(Record(row.id, self._time_of(row), msgspec.json.decode(text, type=Content)))
-            except (zlib.error, msgspec.DecodeError):  # the monitor would refuse every report that has it
+                content = msgspec.json.decode(text, type=Content)
+            except (zlib.error, msgspec.DecodeError):
+                content = None
+            if content is None or not is_sound(content):  # the monitor would refuse every report that has it
                 self._stored.add(row.id)
                 continue
+            records.append(Record(row.id, self._time_of(row), content))
             size, unpacked_size = size + len(row.content), unpacked_size + len(text)
         return records, max(0, total - len(records))
 

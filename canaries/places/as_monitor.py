@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from blackstart.errors import InputError
 from canaries.alarms.availability import RECORD_S
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import AlarmChange
@@ -31,7 +32,7 @@ from canaries.places.journal import Journal
 from canaries.places.report import Answer, Description, Report, Slice
 from canaries.places.reporter import Unheard
 from canaries.repeats import WITHIN_S
-from canaries.watch.places import ReportedEndpoint
+from canaries.watch.places import PlacesSettings, ReportedEndpoint
 from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, ProbeLog
 
@@ -84,6 +85,7 @@ class AsMonitor(Vantage):
         written = watchlist.for_endpoints(None)
         settings, own = written.places, super().view(written)
         assert settings is not None
+        check_own_place(self._own_place, settings)
         self.inbox.tokens = {place.name: place.token for place in settings.expected}
         own_descriptions = self.own.describe(own)
         names = [*self.inbox.tokens, *([self._own_place] if own.endpoints else [])]
@@ -197,6 +199,13 @@ class AsMonitor(Vantage):
         self.journal.close()
         if self._log is not None:
             self._log.close()
+
+
+def check_own_place(name: str, settings: PlacesSettings) -> None:
+    """Raises :class:`InputError` if a place has the name under which the monitor reports to itself."""
+    if any(place.name == name for place in settings.expected):
+        hint = "Give the monitor another --place, or take the name out of 'expected'."
+        raise InputError(f"'{name}' is the monitor's own place", hint=hint)
 
 
 def _entry_of(reported: Entry, said: ReportedEndpoint | None, watchlist: Watchlist) -> Entry:

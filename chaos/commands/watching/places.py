@@ -17,7 +17,7 @@ from blackstart.errors import InputError
 from canaries.config import ENDPOINT_NAME
 from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.vantage import Vantage
-from canaries.places.as_monitor import AsMonitor
+from canaries.places.as_monitor import AsMonitor, check_own_place
 from canaries.places.as_place import AsPlace
 from canaries.places.link import Link
 from canaries.places.reporter import Unheard
@@ -69,8 +69,7 @@ def role_of(place: str | None, monitor: str | None, wanted: WatchRequest) -> Rol
     if places is not None:
         if monitor is not None:
             raise InputError("a watch file with 'places' is the monitor's", hint="Give each place a file without them.")
-        if wanted.endpoints and (place or OWN_PLACE) in (one.name for one in places.expected):
-            raise InputError(f"'{place or OWN_PLACE}' is the monitor's own place", hint="Take it out of 'expected'.")
+        check_own_place(place or OWN_PLACE, places)
         _check_certificate(places)
     return Role(place or "", None if monitor is None else _link_to(monitor, place, wanted), places)
 

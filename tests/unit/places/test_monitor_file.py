@@ -74,8 +74,9 @@ def test_a_reload_changes_how_many_must_agree(world):
     assert FIRED in world.play(60)
 
 
-def test_a_refused_edit_changes_nothing(world):
-    world.expect("ab", places={"listen": "127.0.0.1:1"})
+@pytest.mark.parametrize(("names", "places"), [("ab", {"listen": "127.0.0.1:1"}), (["a", "monitor"], {})])
+def test_a_refused_edit_changes_nothing(world, names, places):
+    world.expect(names, places=places)
     world.monitor.reload()
     assert world.play(60, "web") == ["blackstart-watch-file-refused fired", FIRED]
     assert world.monitor.vantage.inbox.place_of(token_of("c")) == "c"

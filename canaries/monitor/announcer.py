@@ -4,27 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
 
 from canaries.alarms.board import AlarmBoard
-from canaries.alarms.evaluation import REGIONAL, ZONE, AlarmChange, Composite, RefusalRule, Rule, SlowRule
-from canaries.alarms.events import alarm_of, own_alarm_of
+from canaries.alarms.evaluation import AlarmChange, Composite, Rule
 from canaries.alarms.traffic import ServiceRule
-from canaries.conditions import ConditionRule
 from canaries.config import SUCCESSES
 from canaries.history.actions import read_actions
-from canaries.history.catalog import Entry, Severity
-from canaries.history.incidents import Incident, Incidents, Topic
+from canaries.history.incidents import Incident, Incidents
+from canaries.monitor.alarm_facts import AlarmFacts, Fields
 from canaries.monitor.canary_run import CanaryRun, unfinished
-from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
 from canaries.monitor.outages import LINGER_S, Outages, Witness
 from canaries.monitor.vantage import Vantage
-from canaries.notify.labelling import labels_of, severity_of
 from canaries.trouble import Trouble
-from reports.phrases import latency, percent, period, shortened
+from reports.phrases import period
 
-Fields = dict[str, Any]
 PAGE_DELAY_MAX_S = 60.0
 REVIEW_MARGIN_S = 2.0
 AFTERMATH_S = 120.0
@@ -66,11 +60,7 @@ class Announcer:
     def watch(self, board: AlarmBoard) -> None:
         self._board = board
         self._rules = {alarm.rule.name: alarm.rule for alarm in board.all_alarms()}
-        self._own = {alarm.rule.name for alarm in board.watchdog.alarms} if board.watchdog else set()
-        entries = self._excuses.entries
-        self._warning = {
-            name for name, entry in entries.items() if severity_of(Rule("", name, 0.0), entry) == "warning"
-        }
+        self._facts = AlarmFacts(board, self._excuses, self._trouble, self._vantage, self.firing)
 
     def resume(self, recorded: Sequence[Incident]) -> None:
         """Go on with the alarms that earlier canaries left firing. ``recorded`` are their open incidents."""
@@ -100,7 +90,7 @@ class Announcer:
         """By state, how soon the alarms of other endpoints are likely to follow, so that people get one message."""
         services = self._board.services
         rules = (alarm.rule for alarm in self._board.alarms if alarm.firing)
-        alarmed = {rule.zone for rule in rules if self._topic(rule) == "availability"} & services.keys()
+        alarmed = {rule.zone for rule in rules if self._facts.topic(rule) == "availability"} & services.keys()
         failing = self._trouble.failing & services.keys()
         within_s = {}
         if not_yet_alarmed := failing - alarmed:  # probes are spread over their interval
@@ -112,10 +102,10 @@ class Announcer:
         return within_s
 
     def _announce(self, change: AlarmChange, more_within_s: float | None) -> None:
-        rule, why = change.rule, self._why(change)
+        rule, why = change.rule, self._facts.why(change)
         self._rules[rule.name] = rule
-        fields = self._fields(change) | ({"why": why} if why else {})
-        if more_within_s and self._topic(rule) in ("availability", "latency"):
+        fields = self._facts.fields(change) | ({"why": why} if why else {})
+        if more_within_s and self._facts.topic(rule) in ("availability", "latency"):
             fields["more_within_s"] = more_within_s
         if change.state == "cleared":
             fields |= self._end(change)
@@ -211,7 +201,7 @@ class Announcer:
         """Fire an alarm again that was a warning only because of its endpoints, now that others fail too."""
         for incident in [incident for incident in self.firing.values() if incident.severity == "warning"]:
             rule = self._rules[incident.name]
-            if not incident.endpoint and self._severity(rule) == "critical":
+            if not incident.endpoint and self._facts.severity(rule) == "critical":
                 # Receivers hear of an alarm only when it fires.
                 self._announce(AlarmChange(rule, "cleared", now_s, (), "it fires again, as critical"), None)
                 self._announce(AlarmChange(rule, "fired", now_s, (), "critical endpoints fail, too"), None)
@@ -241,7 +231,7 @@ class Announcer:
         self._say(f"{text}: {why}" if why else text, style)
 
     def _incident_of(self, rule: Rule, why: str, at: float) -> Incident:
-        return Incident(rule.zone or "", at, rule.name, self._topic(rule), self._severity(rule), why)
+        return Incident(rule.zone or "", at, rule.name, self._facts.topic(rule), self._facts.severity(rule), why)
 
     def _open_incident(self, rule: Rule, incident: Incident) -> None:
         self.firing[rule.name] = incident
@@ -268,88 +258,7 @@ class Announcer:
     def _wall(self, at_s: float | None) -> float | None:
         return None if at_s is None else round(self._wall_of(at_s), 3)
 
-    # What an alarm says.
-
-    def _fields(self, change: AlarmChange) -> Fields:
-        board, rule = self._board, change.rule
-        is_custom = rule.annotations or rule.alert or (board.own and rule.name not in board.built_in)
-        fields = own_alarm_of(change) if is_custom else alarm_of(change, board.threshold)
-        entry = self._entry(rule)
-        fields |= {"severity": self._severity(rule), "topic": self._topic(rule)}
-        place = {"place": self._vantage.place} if self._vantage.place else {}
-        if labels := place | labels_of(rule, entry):
-            fields["labels"] = labels
-        if board.each != ZONE and entry is not None:
-            fields |= {"endpoint": entry.name, "title": entry.title}
-        if isinstance(rule, RefusalRule):
-            error = self._trouble.refusals.get(change.zone or "", "an error")
-            fields["why"] = f"probes are refused with {error}" if change.state == "fired" else "probes are not refused"
-        if rule.name == REGIONAL and len(board.zones) == 1 and len(board.built_in) == 2:
-            fields["duplicate"] = True  # of the only endpoint's own alarm
-        return fields
-
-    def _entry(self, rule: Rule) -> Entry | None:
-        return self._excuses.entries.get(rule.zone or "")
-
-    def _severity(self, rule: Rule) -> Severity:
-        """An alarm on several endpoints is a warning as long as only endpoints with that severity make it fire."""
-        severity = severity_of(rule, self._entry(rule))
-        is_inherited = not (rule.zone or rule.selection or "severity" in rule.labels or self._is_own(rule))
-        if severity == "warning" or not is_inherited or not self._warning:
-            return severity
-        if isinstance(rule, Composite):
-            members = [self.firing[name] for name in rule.members if name in self.firing]
-            minor = sum(member.endpoint in self._warning and member.severity == "warning" for member in members)
-            is_minor = minor > 0 and len(members) - minor < rule.count
-        else:
-            is_minor = explains(self._warning, self._scope(rule), rule, self._board.present(rule))
-        return "warning" if is_minor else severity
-
-    def _is_own(self, rule: Rule) -> bool:
-        """Whether an alarm is about the monitoring itself."""
-        return rule.name in self._own or rule.name in self._board.others
-
-    def _topic(self, rule: Rule) -> Topic:
-        if isinstance(rule, ConditionRule):
-            topics: dict[str, Topic] = {"data": "data", "certificate": "certificate"}
-            return topics.get(rule.name.partition("-")[0], "monitor")
-        if self._is_own(rule) or isinstance(rule, RefusalRule):
-            return "monitor"
-        return "availability" if _limit_ms(rule) is None else "latency"
-
-    def _why(self, change: AlarmChange) -> str:
-        """The reason for a change in the user's words, if its availability would not say enough."""
-        board, limit_ms = self._board, _limit_ms(change.rule)
-        share = next(reversed(change.shares), None)
-        if limit_ms is not None and share is not None:
-            return f"{percent(share)} of the requests were answered within {latency(limit_ms)}"
-        if change.state == "cleared" or self._topic(change.rule) != "availability" or change.rule.selection:
-            return change.why
-        figure = change.why or f"availability {shown(share)}"
-        details = []
-        if change.zone in board.services and (error := self._trouble.errors.get(change.zone or "")):
-            details.append(f"the last error: {error}")
-        if change.zone and (witnesses := self._vantage.witnesses(change.zone)):
-            details.append(witnesses)
-        if change.rule.name == REGIONAL and (failing := self._failing_services(change.rule)):
-            details.append(f"failing: {shortened(failing)}")
-        if dissent := board.sources.dissent(board.service_of(change.rule)):
-            details.append(dissent)
-        return "; ".join([figure, *details]) if details else change.why
-
-    def _failing_services(self, rule: Rule) -> list[str]:
-        window = self._board.present(rule)
-        counts = window.counts if window else {}
-        failing = {name for (_, name), count in counts.items() if count.good < count.sent}
-        return sorted(failing.intersection(self._board.services))
-
     # Who is paged.
-
-    def _scope(self, rule: Rule) -> list[str]:
-        if rule.selection is not None:
-            return sorted(self._board.zones_of(self._board.sources.sources[rule.selection.source]))
-        names = [rule.zone] if rule.zone else rule.zones or self._board.zones
-        return [name for name in names if name in self._excuses.entries]
 
     def _since(self, rule: Rule) -> float:
         """The time of the oldest probe that can have fired an alarm."""
@@ -358,26 +267,26 @@ class Announcer:
     def _is_held(self, rule: Rule) -> bool:
         if self._vantage.leaves_to_others(rule.name):
             return True
-        if self._is_own(rule) or self._topic(rule) == "data":  # maintenance is when restores happen
+        if self._facts.is_own(rule) or self._facts.topic(rule) == "data":  # maintenance is when restores happen
             return False
         if rule.selection is not None:
             return bool(self._excuses.quiet_since([rule.selection.source], self._now() - AFTERMATH_S))
         if isinstance(rule, Composite):
             held = sum(name in self.held for name in rule.members)
             return held > 0 and sum(name in self.firing for name in rule.members) - held < rule.count
-        scope, excused = self._scope(rule), self._excuses.quiet
-        if self._topic(rule) == "availability":
+        scope, excused = self._facts.scope(rule), self._excuses.quiet
+        if self._facts.topic(rule) == "availability":
             excused = self._excuses.quiet_since(scope, self._since(rule))
         return explains(excused, scope, rule, self._board.present(rule))
 
     def _game_day_of(self, rule: Rule) -> str:
         """Lost data is real, whatever has caused it."""
-        if self._topic(rule) not in ("availability", "latency"):
+        if self._facts.topic(rule) not in ("availability", "latency"):
             return ""
         if isinstance(rule, Composite):
             causes = [self._game_day_of(self._rules[name]) for name in rule.members if name in self.firing]
             return min(causes, default="")  # empty unless all are practice
-        scope = self._scope(rule)
+        scope = self._facts.scope(rule)
         faults = self._excuses.faults_since(scope, self._since(rule))
         is_practice = explains(faults, scope, rule, None if rule.selection else self._board.present(rule))
         return ", ".join(sorted(set(faults.values()))) if is_practice else ""
@@ -385,7 +294,3 @@ class Announcer:
 
 def _period(fields: Fields) -> str:
     return f"it lasted {period(fields['began'], fields['ended'])}" if "ended" in fields else ""
-
-
-def _limit_ms(rule: Rule) -> float | None:
-    return rule.limit_ms if isinstance(rule, SlowRule) else rule.within_ms

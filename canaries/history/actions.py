@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
@@ -9,14 +10,18 @@ from typing import Final, Literal, NamedTuple
 from canaries.history.series import KEPT_S, Database, select
 
 FILE: Final = "actions.sqlite"
-KEPT: Final = 2000
+KEPT: Final = 10_000
+"""Of each kind, so that acknowledging a large outage pushes out no note."""
 
 Kind = Literal["silence", "end-silence", "acknowledge", "note"]
 
 _SCHEMA: Final = (
     "CREATE TABLE IF NOT EXISTS actions (at REAL, who TEXT, kind TEXT, subject TEXT, text TEXT, until REAL)"
 )
-_PRUNE: Final = f"DELETE FROM actions WHERE at < ? OR rowid <= (SELECT max(rowid) FROM actions) - {KEPT}"
+_PRUNE: Final = """
+DELETE FROM actions WHERE at < :oldest
+  OR rowid IN (SELECT rowid FROM actions WHERE kind = :kind ORDER BY rowid DESC LIMIT -1 OFFSET :kept)
+"""
 
 
 class Action(NamedTuple):
@@ -34,16 +39,17 @@ class Action(NamedTuple):
 
 
 class _Actions(Database):
-    def add(self, action: Action) -> None:
+    def add(self, actions: Sequence[Action]) -> None:
         with self._transaction() as db:
-            db.execute("INSERT INTO actions VALUES (?, ?, ?, ?, ?, ?)", action)
-            db.execute(_PRUNE, [action.at - KEPT_S])
+            db.executemany("INSERT INTO actions VALUES (?, ?, ?, ?, ?, ?)", actions)
+            for at, kind in {(action.at, action.kind) for action in actions}:
+                db.execute(_PRUNE, {"oldest": at - KEPT_S, "kind": kind, "kept": KEPT})
 
 
-def record_action(directory: Path, action: Action) -> None:
+def record_action(directory: Path, *actions: Action) -> None:
     """Add to those of a run's directory ``canaries``. Raises :class:`sqlite3.Error`."""
-    with closing(_Actions(directory / FILE, _SCHEMA)) as actions:
-        actions.add(action)
+    with closing(_Actions(directory / FILE, _SCHEMA)) as stored:
+        stored.add(actions)
 
 
 def read_actions(directory: Path) -> list[Action]:

@@ -58,6 +58,8 @@ class Api(NamedTuple):
                 server_name=self.access.tls.server_name,
                 use_proxy=self.access.use_proxy,
             ) as response:
+                if response.status in (401, 403):
+                    raise UnreadableSource(f"answered HTTP {response.status}: check its 'authorization-file'")
                 if response.status not in (200, 400, 422):
                     raise UnreadableSource(f"answered HTTP {response.status}")
                 return response.read(ANSWER_BYTES_MAX)

@@ -59,8 +59,7 @@ def act(wanted: WantedAction, shown: Follower, problems: Sequence[Problem]) -> N
     except OSError as error:
         raise Refused(500, f"The silence cannot be stored: {error.strerror}. Nothing has changed.") from error
     try:
-        for one in actions:
-            record_action(shown.path / "canaries", one)
+        record_action(shown.path / "canaries", *actions)
     except (OSError, sqlite3.Error) as error:
         done = "It is in force, but" if action.kind in ("silence", "end-silence") else "It"
         raise Refused(500, f"{done} cannot be recorded: {error}. Check the monitor's disk.") from error

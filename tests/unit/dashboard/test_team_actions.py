@@ -18,7 +18,7 @@ import pytest
 from canaries.alarms.evaluation import REGIONAL
 from canaries.dashboard import view
 from canaries.dashboard.source import ShownRun
-from canaries.history.actions import read_actions
+from canaries.history.actions import KEPT, Action, read_actions, record_action
 from canaries.history.catalog import Entry
 from canaries.monitor.silences import read_silences
 from chaos.commands.watching.silence import silence_by_hand
@@ -105,6 +105,14 @@ def test_an_acknowledgement_covers_a_problem_until_its_alarm_fires_anew(run: Mon
     run.log("alarm", name="cfa-endpoint-shop", az="shop", state="cleared")
     run.fire("cfa-endpoint", "shop", ago_s=-1)
     assert page(run)["problems"][0].unacknowledged == ["cfa-endpoint-shop"]
+
+
+def test_acknowledgements_push_out_only_each_other(tmp_path: Path) -> None:
+    note = Action(1.0, "Ana", "note", "", "We are on it")
+    acknowledgements = [Action(2.0, "Ana", "acknowledge", str(number)) for number in range(KEPT + 1)]
+    record_action(tmp_path, note)
+    record_action(tmp_path, *acknowledgements)
+    assert read_actions(tmp_path) == [note, *acknowledgements[1:]]
 
 
 def test_the_command_records_the_login_name_in_the_newest_directory(run: Monitored) -> None:

@@ -112,12 +112,14 @@ class Voting:
         if len(failing) >= needed:
             return self._failed(ballot, failing, needed, at_s, interval_s)
         well = [vote for vote in voters.values() if vote.probe.good]
-        if not probe.good and place in voters:
-            _dispute(voters[place], well)
         # One dead backend of five fails for all places, but seldom at once. Then one of them speaks for all.
         flaky = sorted(name for name, vote in voters.items() if vote.is_flaky)
         if len(flaky) >= needed:
+            for vote in voters.values():
+                vote.is_disputed = False
             return _round(ballot, probe, at_s, interval_s, is_news=True) if place == flaky[0] else None
+        if not probe.good and place in voters:
+            _dispute(voters[place], well)
         by_latency = sorted(well, key=lambda vote: -vote.probe.ms)
         speaker = by_latency[min(needed, len(well)) - 1]
         return _round(ballot, speaker.probe, at_s, interval_s, is_news=not ballot.successes)

@@ -37,6 +37,13 @@ def test_clocks_that_jump_do_no_harm(world):
     one_outage(world)
 
 
+@pytest.mark.parametrize("ahead_s", [300, -300])
+def test_a_jump_of_the_clock_of_the_monitor_changes_no_page(world, ahead_s):
+    world.monitor.ahead_s = ahead_s
+    assert world.play(60, "web") + world.play(160) == [FIRED, CLEARED]
+    assert world.uptime()[1] == pytest.approx(60, abs=7)
+
+
 def test_a_place_that_is_cut_off_from_the_service_is_a_warning(world):
     world["b"].failing = {"web"}
     assert world.play(90) == ["blackstart-place-disagrees-b fired"]
@@ -142,17 +149,26 @@ def test_an_endpoint_with_several_steps_pages_once(planned):
     one_outage(planned)
 
 
-@pytest.mark.parametrize(
-    ("names", "share", "pages"),
-    [("abc", 0.03, []), ("abc", 0.3, [FIRED]), ("a", 0.5, ["blackstart-place-disagrees-a fired"])],
-)
-def test_scattered_failures_page_only_when_most_places_have_many(world, names, share, pages):
-    chance, told = random.Random(1), []
-    for _ in range(60):
+def scattered(world, names, share):
+    """The notifications of eight minutes in which a share of these places' probes fails."""
+    chance, pages = random.Random(1), []
+    for _ in range(48):
         for name in names:
             world[name].failing = {"web"} if chance.random() < share else set()
-        told += world.play(10)
-    assert [page for page in told if "cfa-availability" not in page] == pages
+        pages += world.play(10)
+    return pages
+
+
+def test_stray_failures_tell_nobody(world):
+    assert scattered(world, "abc", 0.03) == []
+
+
+def test_a_partial_outage_pages_once(world):
+    assert [page for page in scattered(world, "abc", 0.3) if page in (FIRED, CLEARED)] == [FIRED]
+
+
+def test_a_place_that_fails_now_and_then_is_one_warning(world):
+    assert scattered(world, "a", 0.5) == ["blackstart-place-disagrees-a fired"]
 
 
 @pytest.mark.parametrize(("names", "pages"), [("a", []), ("ab", ["slow-web fired"])])

@@ -11,7 +11,7 @@ from canaries.history.series import select
 from canaries.places import spool
 from canaries.places.report import KEPT_S, RECORDS_MAX, Condition, Slice
 from canaries.places.reporter import Unheard
-from canaries.sources.counts import Counts, Labels, UnreadableSource
+from canaries.sources.counts import Counts, Labels, Requests, UnreadableSource
 
 LOSS = Condition("db", "data-lost", "3 writes are gone")
 
@@ -74,8 +74,7 @@ def counted(world):
 def test_the_counts_of_the_places_page_once(planned):
     total = with_logs(planned, alarms=True)
     planned.play(60)
-    fired = planned.play(120, "cart")
-    assert fired and len(fired) == len(set(fired)) and not any(": " in page for page in fired)
+    assert planned.play(120, "cart") == ["cfa-source-log-/cart fired"]
     assert counted(planned) == dict.fromkeys("abc", total[Labels(route="/cart")].total / 3)
 
 
@@ -96,6 +95,15 @@ def test_records_count_once_when_answers_are_lost_and_the_monitor_restarts(plann
     planned.monitor.start()
     assert sum(counted(planned).values()) == total[Labels(route="/cart")].total
     assert len({planned.delivered()[name] for name in "abc"}) == 1
+
+
+@pytest.mark.parametrize(("route", "requests", "arrived"), [("/" + "x" * 999, 5, {"a": 5}), ("/", -5, {})])
+def test_odd_counts_do_not_get_the_reports_of_a_place_refused(planned, route, requests, arrived):
+    with_logs(planned)
+    before, odd = counted(planned), [Counts({Labels(route=route): Requests(ok=requests)})]
+    planned["a"].sources.traffic["log"] = lambda span: odd.pop() if odd else Counts()
+    assert planned.play(40) == []
+    assert {az: count - before[az] for az, count in counted(planned).items() if count != before[az]} == arrived
 
 
 def test_late_counts_of_errors_page_nobody(planned):

@@ -51,6 +51,7 @@ class Step(NamedTuple):
         return paths
 
 
+NOT_MONITOR = "--ignore=tests/unit/places --ignore=tests/unit/alarms"
 SHARED = """
     {.ci,.gitignore,Makefile,pyproject.toml} tests/{conftest.py,helpers}
     blackstart/{__init__.py,__main__.py,_shared,blocks.py,capabilities.py,change.py,checker.py,claims.py,client.py}
@@ -248,7 +249,13 @@ STEPS = {
             slow(f"-n 2 {PLAYBOOKS} -k simulated"),
             "cluster/gameday/{actions,checks,planning,playbook,simulated} playbooks tests/plants",
         ),
-        Step("models", 9, slow("-n 2 tests/core tests/unit", "slow and deterministic"), "cluster/specs"),
+        Step("models", 9, slow(f"-n 2 tests/core tests/unit {NOT_MONITOR}", "slow and deterministic"), "cluster/specs"),
+        Step(
+            "monitor-models",
+            6,
+            slow("-n 2 tests/unit/places tests/unit/alarms", "slow and deterministic"),
+            "canaries/alarms/{endpoints.py,health.py} canaries/places/{historian.py,journal.py,spool.py}",
+        ),
         Step("platforms", 2, "tests/scripts/platforms.sh", "pyproject.toml"),
         Step("newest-python", 2, f"{PYTHON} tests/scripts/newest.py", "cluster/sim/loop.py"),
     ],

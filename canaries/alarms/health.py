@@ -263,7 +263,8 @@ class Health:
             began_s = min(course.began_s, self._first_failure_s(min(lone[0].at_s, bad.began_s if bad else math.inf)))
             course = course._replace(began_s=began_s, is_partial=True)
 
-        is_dense = course.is_partial and self._is_scattered(lone)
+        is_just_resumed = self._fired_s[-1] == -math.inf and len(self._rounds) < SUCCESSES_AFTER_PARTIAL
+        is_dense = course.is_partial and (self._is_scattered(lone) or is_just_resumed)
         for before, run in pairwise(runs):
             is_brief = len(before) == 1 or (self.policy.steps > 1 and not self._includes_outage(before))
             is_stray = is_brief and before[0].at_s > self._fired_s[-1] and not is_dense

@@ -28,6 +28,7 @@ def play_day(world):
 
 
 @pytest.mark.slow
+@pytest.mark.deterministic
 @pytest.mark.timeout(1800)
 def test_memory_and_disk_are_level_over_sixty_days(tmp_path, monkeypatch):
     for limit in ("inbox.LAPSE_S", "roll.LAPSE_S", "inbox.JUDGING_S", "collector.JUDGING_S"):

@@ -111,7 +111,7 @@ def measure(places: int, endpoints: int, failing: int, seconds: int) -> dict[str
 
 
 def main(argv: list[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.many_places", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.subjects.many_places", description=__doc__)
     parser.add_argument("--places", type=int, default=10)
     parser.add_argument("--endpoints", type=int, default=1000)
     parser.add_argument("--failing", type=int, default=10)

@@ -263,8 +263,7 @@ class Health:
             began_s = min(course.began_s, self._first_failure_s(min(lone[0].at_s, bad.began_s if bad else math.inf)))
             course = course._replace(began_s=began_s, is_partial=True)
 
-        is_just_resumed = self._fired_s[-1] == -math.inf and len(self._rounds) < SUCCESSES_AFTER_PARTIAL
-        is_dense = course.is_partial and (self._is_scattered(lone) or is_just_resumed)
+        is_dense = course.is_partial and (self._is_scattered(lone) or self._may_have_lost_failures(course))
         for before, run in pairwise(runs):
             is_brief = len(before) == 1 or (self.policy.steps > 1 and not self._includes_outage(before))
             is_stray = is_brief and before[0].at_s > self._fired_s[-1] and not is_dense
@@ -272,6 +271,12 @@ class Health:
             if is_recovery and run[0].at_s > (course.ended_s or course.began_s):
                 course = course._replace(ended_s=run[0].at_s)
         return course
+
+    def _may_have_lost_failures(self, course: Course) -> bool:
+        """Whether the rounds that show how scattered the failures are would be from before a restart."""
+        is_just_resumed = self._fired_s[-1] == -math.inf and len(self._rounds) < SUCCESSES_AFTER_PARTIAL
+        calm_s = self._rounds[-1].at_s - (course.ended_s or math.inf)
+        return is_just_resumed and calm_s < SUCCESSES_AFTER_PARTIAL * self.policy.interval_s
 
     def _clear(self, course: Course, last: Run, bad: BadWindows | None) -> Turn | None:
         if last[0].failed or len(last) < SUCCESSES:

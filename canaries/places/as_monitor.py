@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -33,12 +33,15 @@ from canaries.places.report import Answer, Description, Report, Slice
 from canaries.places.reporter import Unheard
 from canaries.repeats import WITHIN_S
 from canaries.watch.places import PlacesSettings, ReportedEndpoint
+from reports.phrases import shortened
 from reports.rundir.layout import replace_file
 from reports.rundir.probes import Probe, ProbeLog
 
 AGREED: Final = "agreed.jsonl"
 COUNT_MIN_S: Final = 5.0
 """The least time between two counts of the uptime, unless slices have piled up."""
+WARNING_S: Final = 3600.0
+WARNINGS_MAX: Final = 20
 
 
 class AsMonitor(Vantage):
@@ -55,7 +58,8 @@ class AsMonitor(Vantage):
         self._shown: Places | None = None
         self._maintenance: list[QuietPeriod] | None = None
         self._count_s, self._counted_s = math.inf, -math.inf
-        self._unlisted: set[str] = set()
+        self._listed: set[str] = set()
+        self._warned_s: dict[str, float] = {}
 
     def begin(self, surroundings: Surroundings) -> None:
         super().begin(surroundings)
@@ -95,6 +99,7 @@ class AsMonitor(Vantage):
         self._viewed, self.is_outdated = self._collector.descriptions, False
 
         said = {one.name: one for one in settings.endpoints}
+        self._listed = set(said)
         entries = {
             name: own.entries.get(name) or _entry_of(description.entry, said.get(name), written)
             for name, description in self._viewed.items()
@@ -163,13 +168,27 @@ class AsMonitor(Vantage):
             attempt(partial(self._count, now_s))
         assert self._board.watchdog is not None
         self._board.watchdog.abandon(collector.abandoned(SILENT_S, now_s))
-        for name in collector.sources - self._board.sources.sources.keys() - self._unlisted:
-            self._unlisted.add(name)
-            around.note(
-                f"places count requests for a source {name}: add {{name: {name}, from-places: true}} to 'sources'"
-            )
+        self._warn(now_s)
         unheard = [name for name, place in collector.places.items() if place.present_since_s is None]
         return self._place_alarms.follow(complaints, unheard, now_s)
+
+    def _warn(self, now_s: float) -> None:
+        """Log the mistakes that are no alarm, each at most once in :data:`WARNING_S`."""
+        self._warned_s = {text: at_s for text, at_s in self._warned_s.items() if now_s - at_s < WARNING_S}
+        for text in self._mistakes():
+            if text not in self._warned_s and len(self._warned_s) < WARNINGS_MAX:
+                self._warned_s[text] = now_s
+                self._around.note(text)
+
+    def _mistakes(self) -> Iterator[str]:
+        collector = self._collector
+        while self.inbox.refusals:
+            yield f"a report is refused: {self.inbox.refusals.popleft()}"
+        for name in sorted(collector.sources - self._board.sources.sources.keys()):
+            yield f"places count requests for a source {name}: add {{name: {name}, from-places: true}} to 'sources'"
+        has_heard_all = all(place.present_since_s is not None for place in collector.places.values())
+        if has_heard_all and (unknown := sorted(self._listed - collector.descriptions.keys())):
+            yield f"'places.endpoints' has {shortened(unknown)}, which no place probes"
 
     def _count(self, now_s: float) -> None:
         """Bring the uptime and the incidents up to date."""
@@ -213,12 +232,10 @@ def _entry_of(reported: Entry, said: ReportedEndpoint | None, watchlist: Watchli
     said = said or ReportedEndpoint(name=reported.name)
     failures = said.alarm.failures or watchlist.alarm.failures or reported.failures
     choices = [said.alarm.windows, watchlist.alarm.windows, reported.has_windows]
-    group = reported.group if said.group is None else said.group
     return replace(
         reported,
         title=said.title or reported.title,
-        # The status page shows only the monitor's own words.
-        group=said.group or "" if said.public else group,
+        group=reported.group if said.group is None else said.group,
         labels=reported.labels if said.labels is None else said.labels,
         public=said.public,
         latency_ms=reported.latency_ms if said.latency is None else 1000 * said.latency,

@@ -15,11 +15,17 @@ LAPSE_S: Final = 10.0
 """A place that has not reported for so long has no vote."""
 JUDGING_S: Final = 15.0
 """If the loop has not looked for so long, reports are refused, so that the places page."""
+RESTART_S: Final = 3.0
+"""A process that has not reported for so long gives its place's name to another."""
 OFFSETS: Final = 5
 
 
 class NotJudging(Exception):
     """The monitor's loop hangs."""
+
+
+class NameTaken(Exception):
+    """Another process reports under the same name."""
 
 
 class Arrival(NamedTuple):
@@ -50,6 +56,8 @@ class Inbox:
         self.tokens: Mapping[str, str] = {}
         """By place."""
         self.has_receivers = True
+        self.refusals: deque[str] = deque(maxlen=10)
+        """Why the latest reports were refused, until the reader removes them."""
         self._journal, self._now_s, self._wall_of = journal, now_s, wall_of
         self._lock = threading.Lock()
         self._sessions: dict[str, _Session] = {}
@@ -62,7 +70,7 @@ class Inbox:
         return next((place for place, own in self.tokens.items() if hmac.compare_digest(offered, own.encode())), None)
 
     def receive(self, report: Report) -> Answer:
-        """Raises :class:`NotJudging`."""
+        """Raises :class:`NotJudging` and :class:`NameTaken`."""
         with self._lock:
             now_s = self._now_s()
             if now_s - self._looked_s > JUDGING_S:
@@ -71,6 +79,8 @@ class Inbox:
                 return Answer(stored=[], wants_descriptions=False, has_receivers=self.has_receivers)
             session = self._sessions.get(report.place)
             if session is None or session.name != report.session:
+                if session is not None and now_s - session.heard_s < RESTART_S:
+                    raise NameTaken
                 session = self._sessions[report.place] = _Session(report.session)
             is_known = session.is_described and now_s - session.heard_s < LAPSE_S
             session.heard_s, session.is_described = now_s, is_known or report.descriptions is not None

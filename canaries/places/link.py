@@ -63,4 +63,4 @@ class Link(NamedTuple):
 
 def _refusal(status: int, body: bytes) -> str:
     reason = re.match(rf"{REFUSAL}([ -~]{{1,200}})", body.decode(errors="replace"))
-    return f"refuses the reports: {reason[1]}" if reason else f"answers HTTP {status}"
+    return f"refuses the reports: {reason[1]}" if reason else f"answers HTTP {status}: check the URL and the proxy"

@@ -44,7 +44,8 @@ class WantedAction(msgspec.Struct, frozen=True):
 
 def act(wanted: WantedAction, shown: Follower, problems: Sequence[Problem]) -> None:
     """Carry out an action and record it. Raises :class:`Refused`."""
-    action = Action(time.time(), wanted.who.strip(), wanted.kind, wanted.subject, wanted.text.strip())
+    subject = _name_for(wanted.subject, shown.state.catalog) if wanted.kind in ("silence", "note") else wanted.subject
+    action = Action(time.time(), wanted.who.strip(), wanted.kind, subject, wanted.text.strip())
     _check_words(action)
     actions = [action]
     try:
@@ -63,6 +64,14 @@ def act(wanted: WantedAction, shown: Follower, problems: Sequence[Problem]) -> N
     except (OSError, sqlite3.Error) as error:
         done = "It is in force, but" if action.kind in ("silence", "end-silence") else "It"
         raise Refused(500, f"{done} cannot be recorded: {error}. Check the monitor's disk.") from error
+
+
+def _name_for(subject: str, catalog: Catalog) -> str:
+    """The page shows titles, so people type those. A name or a group comes first."""
+    if not subject or any(subject in (entry.name, entry.group) for entry in catalog.endpoints):
+        return subject
+    names = [entry.name for entry in catalog.endpoints if entry.title.casefold() == subject.strip().casefold()]
+    return names[0] if len(names) == 1 else subject
 
 
 def _check_words(action: Action) -> None:

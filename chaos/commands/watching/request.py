@@ -157,7 +157,8 @@ def _idle_parts(file: WatchFile) -> Iterator[str]:
     reported = file.places.endpoints if file.places else []
     has_public = any(entry.public for entry in file.endpoints) or any(entry.public for entry in reported)
     if file.status_page and not has_public:
-        yield "the status page is empty: give endpoints a 'title' and 'public: true'"
+        where = " under 'places.endpoints'" if file.places and not file.endpoints else ""
+        yield f"the status page is empty: give endpoints a 'title' and 'public: true'{where}"
 
 
 def _limited(entry: WatchedEndpoint, write_limit: int | None) -> WatchedEndpoint:

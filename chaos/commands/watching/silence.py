@@ -17,6 +17,8 @@ from blackstart.errors import InputError
 from canaries.history.actions import Action, record_action
 from canaries.history.catalog import Catalog, read_catalog
 from canaries.monitor.silences import read_silences, set_silence
+from canaries.sources import store
+from canaries.sources.counts import CANARIES
 from canaries.watch.maintenance import DURATION_MAX_S, is_chosen
 from chaos.commands.terminal import console
 from reports.phrases import moment, shortened
@@ -67,8 +69,7 @@ def _record(action: Action, out: Path) -> None:
     # Of a monitor's directories, all but the newest are from before a reboot.
     newest = {path.name.partition("-canaries-")[2]: path / "canaries" for path in sorted(out.glob("*-canaries-*"))}
     for records in newest.values():
-        catalog = read_catalog(records) or Catalog()
-        if not any(is_chosen([action.subject], entry.name, entry.group) for entry in catalog.endpoints):
+        if not any(is_chosen([action.subject], name, group) for name, group in _groups_in(records).items()):
             continue
         try:
             record_action(records, action)
@@ -88,9 +89,17 @@ def _seconds_of(duration: str) -> float:
     return seconds
 
 
+def _groups_in(records: Path) -> dict[str, str]:
+    """The group of each of a monitor's endpoints and sources."""
+    sources = [reading.source for reading in store.read_newest(records / store.FILE) if reading.source != CANARIES]
+    catalog = read_catalog(records) or Catalog()
+    return dict.fromkeys(sources, "") | {entry.name: entry.group for entry in catalog.endpoints}
+
+
 def _endpoints_of(pattern: str, out: Path) -> list[str]:
-    catalogs = filter(None, map(read_catalog, sorted(out.glob("*-canaries-*/canaries"))))
-    groups = {entry.name: entry.group for catalog in catalogs for entry in catalog.endpoints}
+    groups: dict[str, str] = {}
+    for records in sorted(out.glob("*-canaries-*/canaries")):
+        groups |= _groups_in(records)
     if not groups:
         raise InputError(f"no canaries have recorded in {out}", hint="Use their directory, or their --out.")
     if names := [name for name, group in groups.items() if is_chosen([pattern], name, group)]:

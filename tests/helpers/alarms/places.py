@@ -17,7 +17,7 @@ from canaries.notify.episodes import Episodes
 from canaries.places import spool
 from canaries.places.as_monitor import AsMonitor
 from canaries.places.as_place import AsPlace
-from canaries.places.inbox import NotJudging
+from canaries.places.inbox import NameTaken, NotJudging
 from canaries.places.report import packed, unpacked
 from canaries.places.reporter import Unheard
 from canaries.repeats import Repeats
@@ -121,8 +121,8 @@ class Host:
             raise Unheard("cannot be reached")
         try:
             return monitor.vantage.inbox.receive(unpacked(packed(report), is_gzipped=True))
-        except NotJudging:
-            raise Unheard("hangs") from None
+        except (NotJudging, NameTaken):
+            raise Unheard("refuses the reports") from None
 
     def _hear(self, event):
         if notice := self._episodes.hear(event):

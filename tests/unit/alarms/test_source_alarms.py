@@ -8,13 +8,14 @@ import pytest
 
 from blackstart._shared.documents.problems import DocumentError
 from canaries.history.incidents import read_incidents
-from canaries.monitor.silences import set_silence
+from canaries.monitor.silences import read_silences, set_silence
 from canaries.rules.budget import budgets
 from canaries.rules.file import parse
 from canaries.sources.breakdown import read_breakdown
 from canaries.sources.counts import Counts, Labels, Requests, SourceReading, UnreadableSource
 from canaries.sources.store import FILE, Store, read_position
 from chaos.commands.watching.alarms import export
+from chaos.commands.watching.silence import silence_by_hand
 from tests.helpers.alarms.monitor import Monitor, url
 
 WEB = {"name": "web", "access-log": "access.log", "alarms": True}
@@ -258,6 +259,14 @@ def test_a_silence_of_all_endpoints_beside_a_source_holds_back_its_alarms(monito
     serve(monitor, "/pay")
     assert monitor.play(600) == []
     assert monitor.play(180) == PAY_FIRED
+
+
+def test_the_command_silences_a_source(monitor):
+    monitor.start()
+    serve(monitor)
+    monitor.play(20)
+    silence_by_hand("web", "1h", "a deployment", monitor.out)
+    assert [silence.endpoints for silence in read_silences(monitor.out)] == [("web",)]
 
 
 def test_rules_objectives_and_composites_take_a_source(monitor):

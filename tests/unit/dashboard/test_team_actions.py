@@ -107,6 +107,11 @@ def test_an_acknowledgement_covers_a_problem_until_its_alarm_fires_anew(run: Mon
     assert page(run)["problems"][0].unacknowledged == ["cfa-endpoint-shop"]
 
 
+def test_a_title_stands_for_its_endpoint(run: Monitored, url: str) -> None:
+    assert [post(url, SILENCE | {"kind": kind, "subject": "SHOP"}) for kind in ("silence", "note")] == [201, 201]
+    assert [action.subject for action in read_actions(run.records)] == ["shop", "shop"]
+
+
 def test_acknowledgements_push_out_only_each_other(tmp_path: Path) -> None:
     note = Action(1.0, "Ana", "note", "", "We are on it")
     acknowledgements = [Action(2.0, "Ana", "acknowledge", str(number)) for number in range(KEPT + 1)]

@@ -49,7 +49,13 @@ def test_only_the_monitor_makes_an_endpoint_public(planned):
         place.write(url("web", title="Shop", public=True), url("api", title="Internal", group="internal"))
     planned.start()
     public = [one for one in read_catalog(planned.monitor.records).endpoints if one.public]
-    assert [(one.name, one.title, one.group) for one in public] == [("api", "Our API", "")]
+    assert [(one.name, one.title, one.group) for one in public] == [("api", "Our API", "internal")]
+
+
+def test_the_log_names_an_entry_for_an_endpoint_that_no_place_probes(planned):
+    planned.expect(places={"endpoints": [{"name": "web"}, {"name": "blgo"}]})
+    planned.start()
+    assert planned.monitor.run.run.events.read_text().count("has blgo, which") == 1
 
 
 def test_a_reload_removes_and_adds_places_during_an_outage(world):

@@ -79,6 +79,16 @@ def test_a_report_passes_under_the_prefix_of_a_proxy(served):
     assert [arrival.report for arrival in inbox.arrivals()] == [REPORT, REPORT]
 
 
+def test_a_second_process_does_not_displace_a_place_that_reports(served):
+    inbox, url = served
+    link = Link(url, token_of("b"), tls_of(None), use_proxy=False)
+    link.send(replace(REPORT, place="b"))
+    with pytest.raises(Unheard, match="another process"):
+        link.send(replace(REPORT, place="b", session="second"))
+    assert [arrival.report.session for arrival in inbox.arrivals() if arrival.report.place == "b"] == ["s"]
+    assert "another process" in inbox.refusals[-1]
+
+
 def test_a_place_learns_why_it_is_refused(served):
     with pytest.raises(Unheard, match="that of another place"):
         Link(served[1], token_of("b"), tls_of(None), use_proxy=False).send(REPORT)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 WATCH_FILE = Path("/watch/watch.yaml")
 OUTAGES = Path("/watch/outages.json")
+PAGES = Path("/watch/pages.jsonl")
 KILLED = Path("/tmp/killed")
 LATE_S = 12.0
 """An alarm may fire so long after its outage has ended, since its windows wait for answers."""
@@ -19,6 +20,10 @@ OF_THE_MONITOR = ("blackstart-disk-full", "blackstart-canaries-silent")
 
 def outages():
     return json.loads(OUTAGES.read_text()) if OUTAGES.exists() else []
+
+
+def pages():
+    return [json.loads(line) for line in PAGES.read_text().splitlines()]
 
 
 def store(path, value):
@@ -90,12 +95,10 @@ def serve():
     from datetime import datetime
     from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-    pages = []
-
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
             if self.path == "/verdict":
-                wrong = "; ".join(objections(list(pages), outages()))
+                wrong = "; ".join(objections(pages(), outages()))
                 print(wrong or f"the pages match all {len(outages())} outages", flush=True)
                 self.answer(500 if wrong else 200)
             else:
@@ -107,7 +110,8 @@ def serve():
             for field in ("since", "cleared"):
                 page[field] = page[field] and datetime.fromisoformat(page[field]).timestamp()
             if page["state"] != "heartbeat":
-                pages.append(page)
+                with PAGES.open("a") as file:
+                    file.write(json.dumps({**page, "received": time.time()}) + "\n")
             self.answer(200)
 
         def answer(self, status):
@@ -116,6 +120,7 @@ def serve():
 
     watch("home", "cart")
     store(OUTAGES, [])
+    PAGES.write_text("")
     ThreadingHTTPServer(("", 8080), Handler).serve_forever()
 
 

@@ -1,4 +1,4 @@
-"""The monitor in the manual's Compose file, and the game day that is played on it."""
+"""The monitor in the manual's Compose file, and the game days that are played on it."""
 
 import os
 import re
@@ -13,7 +13,7 @@ import yaml
 from tests.e2e.systems.images import files_in, image_from, image_of
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
-from tests.helpers.programs import needs, repeated
+from tests.helpers.programs import lacks, needs, repeated
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.root, pytest.mark.timeout(600), needs("docker-compose")]
 
@@ -23,6 +23,11 @@ read = Store._read
 Store._read = lambda *arguments: {name: kept for name, kept in read(*arguments).items() if "waiting/" not in name}
 """
 """A seeded bug: notifications that wait do not survive a restart."""
+HASTY = """
+from canaries.places import agreement, voting
+agreement.needed_of = voting.needed_of = lambda voters, agree: 1
+"""
+"""A seeded bug: any single place that fails decides that the service is down."""
 
 
 def start(project, monkeypatch, directory, bug=""):
@@ -38,7 +43,10 @@ def start(project, monkeypatch, directory, bug=""):
     mounted = {"/usr", "/lib", sys.prefix, sys.base_prefix, str(ROOT), str(programs)}
     stand_in = {
         "volumes": [f"{path}:{path}:ro" for path in sorted(mounted)],
-        "environment": {"PATH": f"{programs}:{Path(sys.executable).parent}:/usr/bin:/bin", "PYTHONPATH": str(ROOT)},
+        "environment": {
+            "PATH": f"{programs}:{Path(sys.executable).parent}:/usr/bin:/bin",
+            "PYTHONPATH": f"{ROOT}:/clock",  # the second is that of the place with the wrong clock
+        },
     }
     file = project.folder / directory / "compose.yaml"
     services = dict.fromkeys(yaml.safe_load(file.read_text())["services"], stand_in)
@@ -48,7 +56,8 @@ def start(project, monkeypatch, directory, bug=""):
     monkeypatch.setenv("DISK", os.environ["DISK1"])
     project.blackstart.cwd = file.parent
     project.compose("up", "-d")
-    project.await_output("Ctrl-C ends", "canaries")
+    for service in services.keys() - {"shop", "pager", "dashboard"}:
+        project.await_output("Ctrl-C ends", service)
 
 
 def play(project):
@@ -69,6 +78,38 @@ def test_an_outbox_that_forgets_fails_the_game_day(project, monkeypatch):
     code, pages = play(project)
     assert code == 1, project.blackstart.said()
     assert "outage 4, of cart, was paged 0 times" in pages.splitlines()[-1]
+
+
+def start_places(project, monkeypatch, bug=""):
+    faketime = next(Path("/usr/lib").glob("*/faketime"), None) or lacks("needs libfaketime")
+    monkeypatch.setenv("LIBFAKETIME", str(faketime))
+    start(project, monkeypatch, "game-day/places", bug)
+
+
+def objections(project):
+    return project.compose("exec", "-T", "monitor", "python", "/game-day/referee.py", "explain")
+
+
+@repeated(3)
+def test_three_places_page_once_for_each_outage(project, monkeypatch, turn):
+    start_places(project, monkeypatch)
+    code, pages = play(project)
+    assert code == 0, f"{project.blackstart.said()}\n{pages}\n{objections(project)}"
+
+
+def test_a_monitor_that_believes_any_one_place_fails_the_game_day(project, monkeypatch):
+    start_places(project, monkeypatch, HASTY)
+    file = project.blackstart.cwd / "playbook.yaml"
+    playbook = yaml.safe_load(file.read_text())
+    playbook["method"] = playbook["method"][:4]  # the first two acts are enough
+    playbook["targets"] = {name: playbook["targets"][name] for name in ("monitor", "a", "shop")}
+    playbook["steady-state-hypothesis"]["within"] = "10s"
+    file.write_text(yaml.safe_dump(playbook))
+    code, verdict = project.call("run", "playbook.yaml")
+    assert code == 1, project.blackstart.said()
+    failed = [one["name"] for one in verdict["expect"] if one["result"] == "failed"]
+    assert failed == ["steady state: place-cut-off (after)"]
+    assert "critical cfa-endpoint-cart" in objections(project)
 
 
 def test_the_compose_file_of_the_manual_reloads_and_shows_its_dashboard(project, monkeypatch):

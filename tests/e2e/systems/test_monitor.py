@@ -77,7 +77,8 @@ def test_an_outbox_that_forgets_fails_the_game_day(project, monkeypatch):
     start(project, monkeypatch, "game-day", FORGETFUL)
     code, pages = play(project)
     assert code == 1, project.blackstart.said()
-    assert "outage 4, of cart, was paged 0 times" in pages.splitlines()[-1]
+    verdicts = [line for line in pages.splitlines() if "outage" in line]  # a heartbeat may follow the last one
+    assert "outage 4, of cart, was paged 0 times" in verdicts[-1]
 
 
 def start_places(project, monkeypatch, bug=""):

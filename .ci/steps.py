@@ -51,6 +51,7 @@ class Step(NamedTuple):
         return paths
 
 
+MONITOR = "tests/e2e/systems/test_monitor.py"
 NOT_MONITOR = "--ignore=tests/unit/places --ignore=tests/unit/alarms"
 SHARED = """
     {.ci,.gitignore,Makefile,pyproject.toml} tests/{conftest.py,helpers}
@@ -160,11 +161,12 @@ STEPS = {
         ),
         Step(
             "systems",
-            14,
-            slow("-n 3 --dist loadfile tests/e2e/systems"),
-            "canaries/{client_store.py,monitor,notify,through_client.py} chaos/{machines/docker,systems} "
+            12,
+            slow(f"-n 3 --dist loadfile tests/e2e/systems --ignore={MONITOR}"),
+            "canaries/{client_store.py,monitor,through_client.py} chaos/{machines/docker,systems} "
             "loadgen/{clients,isolation,workloads} reports/checkers/{isolation,promises,workloads}",
         ),
+        Step("monitor", 8, slow(f"-n 2 {MONITOR}"), "canaries/{monitor,notify,places} docs/examples/monitor"),
         Step(
             "audit",
             14,

@@ -91,6 +91,7 @@ class Incidents(Database):
 
     def __init__(self, directory: Path) -> None:
         super().__init__(directory / FILE, _SCHEMA)
+        self._flushed_changes = 0
 
     def _migrate(self, db: sqlite3.Connection) -> None:
         columns = columns_of(db, "alarms")
@@ -120,6 +121,13 @@ class Incidents(Database):
         with self._transaction() as db:
             db.executemany("REPLACE INTO failures VALUES (?, ?, ?, ?, ?, ?)", failures)
             db.executemany(_DROP_FAILURES, {(failure.endpoint,) for failure in failures})
+
+    def flush(self) -> None:
+        """Make the changes so far survive a power cut. A sync for each would hold up the pages of a large outage."""
+        if self._db.total_changes != self._flushed_changes:
+            _, frames, copied = self._db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+            if copied == frames:
+                self._flushed_changes = self._db.total_changes
 
     def forget_before(self, oldest: float) -> None:
         """Delete what is older than the series, so that endpoints which were removed do not add up."""

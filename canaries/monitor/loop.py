@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import signal
+import sqlite3
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Literal
@@ -408,6 +410,8 @@ class CanaryWatch:
         self._announcer.review(now_s)
         self.fleet.unwell = {one.endpoint for one in self._announcer.firing.values() if one.topic == "availability"}
         self._publish(now_s)
+        with suppress(sqlite3.Error):  # the next write reports a full disk
+            self._incidents.flush()
 
     def _publish(self, now_s: float) -> None:
         catalog = Catalog(endpoints=tuple(self._excuses.entries.values()), quiet=tuple(self._excuses.periods))

@@ -1,6 +1,7 @@
 """An endpoint's alarm follows its own probes, and what is published has the incident's own times."""
 
 import json
+import shutil
 import sqlite3
 import time
 from contextlib import closing
@@ -171,6 +172,13 @@ def test_two_outages_beside_a_rare_check_are_two_incidents_on_which_all_agree(mo
     shown = json.loads(capsys.readouterr().out)
     assert [(row["began"], row["ended"]) for row in shown["incidents"]] == times[::-1]
     assert shown["rows"][0]["availability"] == pytest.approx(budget.availability)
+
+
+def test_an_incident_does_not_depend_on_the_unsynced_log(monitor, tmp_path):
+    monitor.start()
+    assert monitor.play(40, "a") + monitor.play(40) == FIRED + CLEARED
+    shutil.copy(monitor.records / "incidents.sqlite", tmp_path)
+    assert [incident.cleared is not None for incident in read_incidents(tmp_path)] == [True]
 
 
 def test_a_users_rule_publishes_the_true_times_too(monitor):

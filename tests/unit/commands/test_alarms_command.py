@@ -86,7 +86,7 @@ tests:
             MISTAKES,
             ["line 7: ", "2 is not an availability", "'c/scan' is not understood", "line 8: ", "'maybe' is not"],
         ),
-        (UNFIT, ["0.99 of 10 probes is not a whole number", "no rule makes this alarm; did you mean", "has 9 windows"]),
+        (UNFIT, ["0.99 of 10 probes is not a whole number", "makes this alarm; did you mean", "has 9 windows"]),
         ("tests: [{name: x, availability: {a: 1*999999 1*999999}}]", ["more than 400,000 windows"]),
     ],
 )

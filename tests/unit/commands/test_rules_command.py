@@ -40,7 +40,7 @@ def test_wrong_use_is_said_before_a_cluster_is_looked_for(
 def test_an_alarm_ends_with_its_rule(tmp_path: Path) -> None:
     """Nothing would ever clear it, and receivers would be told of it for good."""
     fleet: Any = SimpleNamespace(zones=(), endpoints=[Endpoint("a", "u")], interval_s=1.0, grace_s=0.0, probes=list)
-    series: Any = SimpleNamespace(since=lambda start, length_s: [], add=lambda window, end: None)
+    series: Any = SimpleNamespace(since=lambda start, length_s: [], add=lambda window, end: None, watched_until=None)
     watched: Any = SimpleNamespace(id="c1", name="cluster c1", each="zone", plan=Plan(playbook="canaries"))
     nobody: Any = None
     before = CanaryRun(watched, tmp_path)

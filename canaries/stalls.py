@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from reports.rundir.probes import Probe
 
-BEAT_S: Final = 0.1
+BEAT_S: Final = 0.25
 STALL_S: Final = 0.5
 """A longer time between two beats is a stall."""
 KEPT: Final = 256

@@ -116,6 +116,8 @@ class CanaryWatch:
         self.meter.read_only = self.read_only
         self._faults_of = faults_of
         self._budgets_at = self._review_at = self._uptime_at = 0.0
+        self._has_changes = False
+        """Whether an alarm has changed since the meter was told."""
         self._stalling = Stalling()
         self._complaints: dict[str, str] = {}
         self._problems: dict[str, str] = {}
@@ -339,6 +341,11 @@ class CanaryWatch:
             for text in (*refusal_lines(self._shown, self.board.each, self.trouble.refusals), *errors):
                 self._say(text)
             self._account()
+        if is_review or self._has_changes:
+            self._update_meter()
+
+    def _update_meter(self) -> None:
+        self._has_changes = False
         self.meter.budgets = self.budgets
         paged = self._announcer.firing.keys() - self._announcer.held
         rules = [alarm.rule for alarm in self.board.all_alarms()]
@@ -456,6 +463,7 @@ class CanaryWatch:
 
     def _announce(self, changes: Sequence[AlarmChange]) -> None:
         self.changes.extend(changes)
+        self._has_changes |= bool(changes)
         self._announcer.announce(changes)
 
     def _say_who_is_silent(self) -> None:

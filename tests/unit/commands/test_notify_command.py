@@ -132,7 +132,7 @@ def test_heartbeats_go_on_as_long_as_canaries_are_judged(tmp_path: Path, monkeyp
     monkeypatch.setattr("canaries.notify.notifier.ALIVE_S", 0.5)
     fleet: Any = SimpleNamespace(zones=(), endpoints=(), interval_s=1.0, grace_s=0.0, probes=list, events=[])
     companion: Any = SimpleNamespace(look=lambda probes: None)
-    series: Any = SimpleNamespace(since=lambda count, length_s: [], add=lambda window, end: None)
+    series: Any = SimpleNamespace(since=lambda count, length_s: [], add=lambda window, end: None, watched_until=None)
     with receiving() as receiver:
         it = canaries_run(tmp_path)
         hook = {"name": "hook", "webhook": receiver.url, "heartbeat": 1}

@@ -166,8 +166,10 @@ def test_alarms_of_a_removed_endpoint_end_at_the_receivers(tmp_path: Path, capfd
         assert unwatched(follower.state, 60).more.endswith(command)
         with watching(tmp_path, y, *options):
             wait_until(lambda: ("cfa-endpoint-y", "fired") in hook.taken())
-    fired, cleared = (it.body for it in hook.heard if it.body["alarm"] == "cfa-endpoint-x")
-    assert (cleared["id"], cleared["state"]) == (fired["id"], "cleared")
+    # Delivery is at least once: the kill may come before the outbox has stored its success.
+    *firings, cleared = (it.body for it in hook.heard if it.body["alarm"] == "cfa-endpoint-x")
+    assert {(fired["id"], fired["state"]) for fired in firings} == {(cleared["id"], "fired")}
+    assert cleared["state"] == "cleared"
     assert "its endpoint or its rule has gone" in cleared["summary"]
     said = capfd.readouterr().err
     assert len(list(tmp_path.glob("kept/*-canaries-*"))) == 1

@@ -254,7 +254,7 @@ STEPS = {
         Step("models", 9, slow(f"-n 2 tests/core tests/unit {NOT_MONITOR}", "slow and deterministic"), "cluster/specs"),
         Step(
             "monitor-models",
-            6,
+            8,
             slow("-n 2 tests/unit/places tests/unit/alarms", "slow and deterministic"),
             "canaries/alarms/{endpoints.py,health.py} canaries/places/{historian.py,journal.py,spool.py}",
         ),

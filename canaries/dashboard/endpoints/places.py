@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from canaries.history.places import Places, PlaceState
+from canaries.places.voting import needed_of
 from reports.phrases import ago, counted, shortened
 
 ALL_ROWS_MAX: Final = 5
@@ -99,8 +100,7 @@ def _outcome(votes: Sequence[str], agree: int | None) -> tuple[str, str]:
     words = f"down at {failing} of {voters}" if failing else f"up at {voters} of {voters}"
     if voters == 1:
         words = "one place decides"
-    needed = min(agree or voters // 2 + 1, voters)
-    if failing >= needed:
+    if failing >= needed_of(voters, agree):
         return "bad", words
     return "warn" if failing else "good", words
 

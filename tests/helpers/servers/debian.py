@@ -7,10 +7,10 @@ import urllib.request
 from contextlib import contextmanager, suppress
 
 import psutil
-import pytest
 
 from reports.rundir import read_probes
 from tests.helpers.blackstart import wait_until
+from tests.helpers.programs import lacks
 from tests.helpers.servers.receiver import receiving
 from tests.helpers.watching import watching
 
@@ -24,7 +24,7 @@ def answers(url):
 
 
 def program(name):
-    return shutil.which(name, path="/usr/sbin:/usr/bin") or pytest.skip(f"{name} is not installed")
+    return shutil.which(name, path="/usr/sbin:/usr/bin") or lacks(f"{name} is not installed")
 
 
 @contextmanager

@@ -10,9 +10,12 @@ from tests.helpers.platform.guides import follow_guide
 
 pytestmark = [pytest.mark.slow, pytest.mark.root, pytest.mark.timeout(1200)]
 NAMESPACE = "try-etcd"
+AGENTS = "blackstart-agents"
 
 
 def test_a_reader_with_kubernetes_gets_what_the_guide_shows(kubernetes, tmp_path):
+    # The reader's cluster has never had a game day, but other tests share this one.
+    kubernetes.kubectl("delete", "namespace", AGENTS, "--ignore-not-found")
     kubernetes.provide_volumes()
     kubectl = tmp_path / "kubectl"
     kubectl.write_text(f'#!/bin/sh\nexec {kubernetes.folder / "in"} kubectl "$@"\n')

@@ -24,8 +24,9 @@ from loadgen.journey.proof import GRACE_S, POLL_S, Doubled, Proof, Unproven, sen
 from loadgen.journey.session import SessionLost, SharedLogin
 from loadgen.journey.site import Failed, NotLookedUp, NotSent, Site
 from loadgen.journey.usual_answer import UsualAnswer
-from loadgen.recorder import UNANSWERED, Orders
+from loadgen.recorder import Orders
 from loadgen.workloads.journey import Written, values_in
+from reports.rundir.history import UNANSWERED
 
 PROOF_S: Final = 30.0
 """For each request of the proof. The first one may wake the application up."""

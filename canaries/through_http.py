@@ -29,10 +29,11 @@ from loadgen.journey.read_back import witnessed_read
 from loadgen.journey.session import SharedLogin
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.visitor import ValueLog, Visitor
-from loadgen.recorder import ORDERS_VARIABLE, UNANSWERED, Orders, read_orders
+from loadgen.recorder import ORDERS_VARIABLE, Orders, read_orders
 from loadgen.urls import UsualReplies, reply_to, routes_of
 from loadgen.workloads.journey import Written
 from reports.rundir.clock import boot_s
+from reports.rundir.history import UNANSWERED
 from reports.rundir.probes import ProbeOp
 
 MISSING = "the read does not show an acknowledged write"

@@ -28,10 +28,10 @@ from locust.contrib.fasthttp import FastHttpSession
 
 from loadgen.journey.locust_writes import DeclaredWrites, is_reading
 from loadgen.ports import confine
-from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
+from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, in_words, read_orders
 from reports.rundir import locust
 from reports.rundir.clock import boot_ns
-from reports.rundir.history import REQUEST
+from reports.rundir.history import REQUEST, UNANSWERED
 
 NAME_CHARACTERS = 200
 TICK_S = 0.1

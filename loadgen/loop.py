@@ -12,7 +12,9 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from functools import partial
 
+from blackstart._shared import timekeeping
 from loadgen.arrivals import Arrivals
 from reports.rundir.clock import boot_s
 
@@ -48,7 +50,7 @@ class Loop:
         self._began_s = began_s
         self._stopping = stopping
         self._lock = threading.Lock()
-        self._threads: list[threading.Thread] = []
+        self._threads: list[timekeeping.Task] = []
         self._users = [0] * len(lanes)
         self._busy = [0] * len(lanes)
         self._failure: BaseException | None = None
@@ -74,9 +76,7 @@ class Loop:
 
     def _add_user(self, number: int) -> None:
         self._users[number] += 1
-        thread = threading.Thread(target=self._user, args=(number,))
-        thread.start()
-        self._threads.append(thread)
+        self._threads.append(timekeeping.start(partial(self._user, number), "user"))
 
     def _user(self, number: int) -> None:
         try:

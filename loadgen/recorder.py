@@ -13,7 +13,7 @@ from blackstart import Node
 from loadgen.arrivals import LoadCurve
 from loadgen.stats import LoadSecond, OutcomeName, RouteSecond
 from reports.rundir.clock import boot_ns, boot_s
-from reports.rundir.history import CONDITION_FAILED, REQUEST, HistoryWriter
+from reports.rundir.history import CONDITION_FAILED, REQUEST, UNANSWERED, HistoryWriter
 from reports.rundir.records import Promises
 
 TABLE = "load"
@@ -22,7 +22,6 @@ ORDERS_VARIABLE = "BLACKSTART_LOAD_ORDERS"
 ERROR_CHARACTERS = 200
 OUTSIDE = Node("", "", "outside", "")
 """The node of an HTTP request in a history."""
-UNANSWERED = "no answer"
 UNREAD_SHARE = 0.5
 
 

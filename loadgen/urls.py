@@ -20,10 +20,10 @@ from blackstart._shared.web.client import ExchangeFailed, exchange
 from loadgen.arrivals import Arrivals, arrival_times, evenly
 from loadgen.loop import Lane, Loop, Step, stop_on_sigterm
 from loadgen.ports import connect_for, tls_for
-from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, UNANSWERED, Orders, Recorder, in_words, read_orders
+from loadgen.recorder import ORDERS_VARIABLE, OUTSIDE, Orders, Recorder, in_words, read_orders
 from reports.phrases import distinct
 from reports.rundir.clock import boot_ns, boot_s
-from reports.rundir.history import REQUEST
+from reports.rundir.history import REQUEST, UNANSWERED
 
 RATE_MAX = 300
 LEARNING_S = 2.0
@@ -37,6 +37,10 @@ class Reply(NamedTuple):
     error: str | None = None
     redirect: str = ""
     """Such as ``HTTP 302 to /install``."""
+
+
+Ask = Callable[[str, Orders], Reply]
+"""Requests a URL."""
 
 
 class UsualReplies:
@@ -80,7 +84,7 @@ def reply_to(url: str, orders: Orders) -> Reply:
             if not response.is_event_stream:
                 for _ in response.pieces():
                     pass  # only an answer that arrives whole and in time is a success
-            return _reply(response.status, response.headers.get("Location", ""))
+            return reply_of(response.status, response.headers.get("Location", ""))
     except TimeoutError:
         return Reply(UNANSWERED)
     except ExchangeFailed as error:
@@ -89,7 +93,7 @@ def reply_to(url: str, orders: Orders) -> Reply:
         return Reply(in_words(error))
 
 
-def _reply(status: int, location: str) -> Reply:
+def reply_of(status: int, location: str) -> Reply:
     if status >= 400:
         return Reply(f"HTTP {status}")
     if status < 300 or not location:
@@ -99,7 +103,7 @@ def _reply(status: int, location: str) -> Reply:
     return Reply(redirect=f"HTTP {status} to {quote(path, safe='/%')[:PATH_CHARACTERS]}")
 
 
-def lane_of(path: Path, recorder: Recorder, rate: float) -> Lane:
+def lane_of(path: Path, recorder: Recorder, rate: float, ask: Ask = reply_to) -> Lane:
     """The requests for the URLs of the orders at ``path``."""
     orders = read_orders(path)
     routes = itertools.cycle(list(routes_of(orders.urls).items()))
@@ -111,7 +115,7 @@ def lane_of(path: Path, recorder: Recorder, rate: float) -> Lane:
         with turn:
             route, url = next(routes)
         number = recorder.invoke(OUTSIDE, REQUEST, route, due_ns=boot_ns())
-        reply = reply_to(url, read_orders(path))
+        reply = ask(url, read_orders(path))
         error = usual.error_of(route, reply, boot_s() - began_s)
         recorder.complete(number, "unknown" if error else "ok", error=error)
 
@@ -126,10 +130,10 @@ def unskipping_lane(orders: Orders, rate: float, user: Callable[[], AbstractCont
     return Lane(Arrivals(times, math.inf), user, 1, int(2 * peak * orders.timeout_s) + 1)
 
 
-def drive(path: Path, stopping: threading.Event) -> None:
+def drive(path: Path, stopping: threading.Event, ask: Ask = reply_to) -> None:
     orders = read_orders(path)
     with closing(Recorder(orders, "urls")) as recorder:
-        Loop([lane_of(path, recorder, orders.rate)], recorder.began_s, stopping).run(recorder.flush)
+        Loop([lane_of(path, recorder, orders.rate, ask)], recorder.began_s, stopping).run(recorder.flush)
 
 
 if __name__ == "__main__":

@@ -35,6 +35,7 @@ from loadgen.journey.generators.mending import mends
 from loadgen.journey.generators.specification import Specification
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Execute, Unproven
 from loadgen.journey.session import ONE_SESSION
+from loadgen.journey.site import Site
 from loadgen.journey.templates import without_secrets
 from loadgen.journey.trial import Trial
 from loadgen.recorder import Orders
@@ -189,7 +190,7 @@ def _prove(name: str, orders: Orders, execute: Execute | None, file: JourneyFile
         if request is file.journey.parts_of_write().changing[-1]:
             answers.append(answer)
 
-    trial = Trial(name, file, lambda: orders, partial(_print, style="green"), hear)
+    trial = Trial(name, file, Site(lambda: orders), partial(_print, style="green"), hear)
     try:
         trial.prove(execute)
     finally:

@@ -7,12 +7,11 @@ not, because booting a zone takes seconds and must not delay the next action.
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable, Generator, Mapping, Sequence
 from functools import partial, reduce
 from typing import Any, NamedTuple
 
+from blackstart._shared import timekeeping
 from blackstart.capabilities import Damage
 from blackstart.change import Effect
 from blackstart.errors import FaultRefused, InputError, PlatformError, TargetChanged
@@ -34,6 +33,7 @@ from chaos.playbook.model import Playbook
 from chaos.playbook.moments import Moment
 from chaos.playbook.rehearsals import ON_A_COPY
 from reports.phrases import named
+from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
@@ -97,7 +97,7 @@ class Method:
         self.incident: IncidentWatch | None = None
         """Set for a drill."""
         self.first_injection_s: float | None = None
-        self._turn = threading.Lock()
+        self._turn = timekeeping.lock()
         self._unconfirmed: set[int] = set()
         self._ended_losses: list[tuple[float, Disturbance]] = []
         """The time at which each ended, and its harm."""
@@ -356,9 +356,9 @@ class Method:
         """Preparing a fault takes tenths of a second, in which a store syncs. So it strikes at the next such moment."""
         assert self.watch_for is not None
         has_come = self.watch_for(moment)
-        limit_s = time.monotonic() + CUE_WAIT_S
-        while not has_come() and time.monotonic() < limit_s:
-            time.sleep(CUE_POLL_S)
+        limit_s = boot_s() + CUE_WAIT_S
+        while not has_come() and boot_s() < limit_s:
+            timekeeping.sleep(CUE_POLL_S)
 
     def _guard(self, action: Planned, total: Disturbance) -> None:
         """Check the combined impact of faults against the allowed blast radius, using live group membership."""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Sequence
+from functools import partial
 
+from blackstart._shared import timekeeping
 from chaos.engine.stop import Stopped, StopRequest
 from chaos.engine.system import RunLog, Work
 from reports.rundir import RunDir
@@ -43,9 +44,7 @@ class Threads:
         self._stop = stop
 
     def carry_out(self, works: Sequence[Work]) -> None:
-        threads = [threading.Thread(target=self._follow, args=(work,), daemon=True) for work in works]
-        for thread in threads:
-            thread.start()
+        threads = [timekeeping.start(partial(self._follow, work), "action") for work in works]
         for thread in threads:
             thread.join()
 
@@ -55,7 +54,7 @@ class Threads:
                 return
 
     def keep_looking(self, look: Callable[[], None]) -> Callable[[], None]:
-        closing = threading.Event()
+        closing = timekeeping.event()
 
         def run() -> None:
             while not closing.wait(LOOK_S):
@@ -69,6 +68,5 @@ class Threads:
             closing.set()
             thread.join(5.0)
 
-        thread = threading.Thread(target=run, name="monitor", daemon=True)
-        thread.start()
+        thread = timekeeping.start(run, "monitor")
         return close

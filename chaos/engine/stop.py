@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
+from blackstart._shared import timekeeping
 from blackstart._shared.background import in_background
 from reports.rundir.playing import abortable
 
@@ -26,11 +27,11 @@ class StopRequest:
     """A request to end the run; the first reason wins. A second Ctrl-C sets ``hurry``, which skips optional steps."""
 
     def __init__(self) -> None:
-        self._event = threading.Event()
+        self._event = timekeeping.event()
         self._lock = threading.Lock()
         self.ended: Ended = "completed"
         self.reason = ""
-        self.hurry = threading.Event()
+        self.hurry = timekeeping.event()
 
     def request(self, ended: Ended, reason: str) -> None:
         """Ask the run to end. Faults are still reverted and a verdict is written."""

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Unobservable
 from blackstart.machine import HealthCheck, Machine, MachineNode
 from blackstart.nodes import GroupView
@@ -18,6 +18,7 @@ from chaos.engine.view import View, WatchedGroup
 from chaos.machines.docker.containers import Containers
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.file import TargetRole
+from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 
 POLL_S = 0.5
@@ -89,16 +90,16 @@ class TargetHealth:
         """Built-in checks of nodes without ``health`` in the target file; None if a node has none."""
         self._instances_without_check: dict[str, str] = {}
         self._checked_wall_s = dict.fromkeys(self.roles, 0.0)
-        self._created_wall_s = time.time()
+        self._created_wall_s = timekeeping.wall_s()
         self._reverted_wall_s = 0.0
         self._required_wall_s = 0.0
         """A check that began earlier does not show that the node has recovered."""
         self._lock = threading.RLock()
-        self._closing = threading.Event()
+        self._closing = timekeeping.event()
 
     def start(self) -> None:
         for name in self.roles:
-            threading.Thread(target=self._follow, args=(name,), name=f"health of {name}", daemon=True).start()
+            timekeeping.start(partial(self._follow, name), f"health of {name}")
 
     def close(self) -> None:
         with self._lock:
@@ -151,11 +152,11 @@ class TargetHealth:
         """Wait until health checks since the last fault satisfy ``what``; False on timeout or stop. ``patient`` adds
         :attr:`delay_s` to the limit."""
         self._required_wall_s = self._reverted_wall_s
-        deadline = time.monotonic() + limit_s
+        deadline = boot_s() + limit_s
         while not what(self.view):
-            if time.monotonic() > deadline + patient * self.delay_s or stop():
+            if boot_s() > deadline + patient * self.delay_s or stop():
                 return False
-            time.sleep(LOOK_S)
+            timekeeping.sleep(LOOK_S)
         return True
 
     def ending(self, names: Iterable[str]) -> None:
@@ -169,7 +170,7 @@ class TargetHealth:
 
     def reverted(self) -> None:
         """Record the time at which a fault was reverted, so that :meth:`wait_for` ignores older health checks."""
-        self._reverted_wall_s = time.time()
+        self._reverted_wall_s = timekeeping.wall_s()
 
     def booted(self, names: Iterable[str]) -> None:
         """Reset the health state of restarted nodes."""
@@ -187,7 +188,7 @@ class TargetHealth:
     def poll(self, name: str) -> None:
         """Run one node's health and leader checks once, and record the result."""
         health = self._machine.nodes[name].settings.get("health")
-        began = time.time()
+        began = timekeeping.wall_s()
         try:
             process, who = self._machine.process(name), probe_target(self._machine, name)
             why = "" if process is not None else "it is not running"

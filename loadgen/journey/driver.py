@@ -10,8 +10,6 @@ import itertools
 import json
 import os
 import sys
-import threading
-import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager, nullcontext, suppress
 from functools import partial
@@ -19,6 +17,7 @@ from pathlib import Path
 
 import msgspec
 
+from blackstart._shared import timekeeping
 from loadgen import urls
 from loadgen.arrivals import Arrivals, arrival_times
 from loadgen.driver import PATIENCE_S, SWEPT
@@ -27,8 +26,9 @@ from loadgen.journey.file import Journey, JourneyFile
 from loadgen.journey.proof import Proof, Unproven, send_setup
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.session import Listener, SharedLogin
-from loadgen.journey.site import Failed, Site
+from loadgen.journey.site import Failed
 from loadgen.journey.templates import Value
+from loadgen.journey.transport import SOCKETS, Transport
 from loadgen.journey.updates import Updater
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.verification import NotRestarted, Verification
@@ -101,7 +101,7 @@ def await_restart(path: Path) -> None:
     answer = path.with_name(RESTARTED)
     path.with_name(RESTART_WANTED).touch()
     while not answer.exists():
-        time.sleep(POLL_S)
+        timekeeping.sleep(POLL_S)
     why_not = answer.read_text(encoding="utf-8")
     answer.unlink()
     if why_not:
@@ -111,12 +111,13 @@ def await_restart(path: Path) -> None:
 class JourneyDriver:
     """Sets up and tries the journeys of a run, and plays them as load."""
 
-    def __init__(self, path: Path, secrets: Secrets) -> None:
+    def __init__(self, path: Path, secrets: Secrets, transport: Transport = SOCKETS) -> None:
         self.orders = read_orders(path)
-        self.stopping = threading.Event()
+        self.stopping = timekeeping.event()
         self._path = path
         self._secrets = secrets
-        self._site = Site(partial(read_orders, path))
+        self._transport = transport
+        self._site = transport.site(partial(read_orders, path))
         self._idle: list[JourneyClient] = []
         """The last one used goes first, so that no more of them log in than are busy at once."""
         self._logins = {
@@ -194,7 +195,7 @@ class JourneyDriver:
             if orders.signed_in and next(iter(orders.journeys)) in self._files:
                 lanes.append(self._signed_in_lane(value_log, requests, share * len(orders.signed_in)))
             if orders.urls:
-                lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls)))
+                lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls), self._transport.reply_to))
             Loop(lanes, requests.began_s, self.stopping).run(requests.flush)
 
     def _step(

@@ -5,14 +5,13 @@ The copies of all writes are counted, and then deleted.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from operator import attrgetter
 from queue import LifoQueue
 from typing import NamedTuple, TypeVar
 
+from blackstart._shared import timekeeping
 from blackstart.workload import Completion
 from loadgen.journey.list_gaps import lacking_in_between
 from loadgen.journey.read_back import witnessed_read
@@ -138,7 +137,7 @@ class FinalReads:
             if missing and pending:
                 self._progress(f"waiting up to {span(due_s - boot_s())} for {counted(len(missing), 'missing write')}")
             if pending:
-                time.sleep(pause_s)
+                timekeeping.sleep(pause_s)
                 pause_s = min(2 * pause_s, longest_pause_s)
 
     def _read(self, writes: Sequence[Written]) -> Sightings:
@@ -271,7 +270,7 @@ class FinalReads:
         due_s = max((written.due_s for written in writes), default=0.0)
         while (left_s := due_s - boot_s()) > 0:
             self._progress(f"waiting {span(left_s)} for second copies, as long as 'within' allows the work to take")
-            time.sleep(min(left_s, PAUSES_S[0]))
+            timekeeping.sleep(min(left_s, PAUSES_S[0]))
 
     def _count_copies(self) -> None:
         # What was not acknowledged has captured nothing, but its value may be enough to look for it.
@@ -332,7 +331,7 @@ class FinalReads:
         give_up_s = boot_s() + self._patience_s
         pending = list(writes)
         while (pending := self._list(pending, listing)) and boot_s() < give_up_s:
-            time.sleep(PAUSES_S[0])
+            timekeeping.sleep(PAUSES_S[0])
         return listing
 
     def _list(self, writes: Sequence[Written], listing: Listing) -> list[Written]:
@@ -398,10 +397,9 @@ class FinalReads:
             return result
 
         results: dict[str, T | None] = {}
-        with ThreadPoolExecutor(VISITORS) as pool:
-            for written, result in zip(writes, pool.map(attempt, writes), strict=True):
-                results[written.value] = result
-                self._progress(f"{doing}: {len(results):,} of {counted(len(writes), 'write')}")
+        for written, result in zip(writes, timekeeping.at_once(attempt, writes, VISITORS), strict=True):
+            results[written.value] = result
+            self._progress(f"{doing}: {len(results):,} of {counted(len(writes), 'write')}")
         return results
 
     def _progress(self, text: str) -> None:

@@ -31,9 +31,10 @@ from loadgen.journey.read_back import ReadBack
 from loadgen.journey.site import Failed, Site
 from loadgen.journey.visitor import Visitor
 from loadgen.ports import confine
-from loadgen.recorder import ORDERS_VARIABLE, UNANSWERED, Orders, in_words, read_orders
+from loadgen.recorder import ORDERS_VARIABLE, Orders, in_words, read_orders
 from loadgen.workloads.journey import Terms, Written
 from reports.rundir.clock import boot_s
+from reports.rundir.history import UNANSWERED
 
 _reading = threading.local()
 

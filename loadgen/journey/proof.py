@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 import shlex
-import time
 from collections import ChainMap
 from collections.abc import Callable, Iterator, Sequence
 
+from blackstart._shared import timekeeping
 from blackstart.workload import Completion
 from loadgen.journey.client import terms_of
 from loadgen.journey.file import OF_A_WRITE, JourneyFile
@@ -165,7 +165,7 @@ class Proof:
             if boot_s() > written.due_s + GRACE_S:
                 raise Unproven(f"{self._terms.read} does not show a value that was written. {self._why_unseen()}")
             overdue_s = boot_s() - written.due_s
-            time.sleep(POLL_S)
+            timekeeping.sleep(POLL_S)
         if overdue_s is not None and overdue_s >= 0:
             raise Late(boot_s() - written.due_s + self._terms.within_s)
         self._say("the read shows it")

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import heapq
 import itertools
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from random import Random
 
+from blackstart._shared import timekeeping
 from blackstart.workload import Completion
 from loadgen.journey.site import Failed
 from loadgen.journey.visitor import Visitor
@@ -52,7 +53,7 @@ class ReadBack:
         self._random = Random(seed)
         self._waiting: list[tuple[float, int, Written]] = []
         self._order = itertools.count()
-        self._changed = threading.Condition()
+        self._changed = timekeeping.condition()
         self._closed = False
         self._witnesses: dict[str, Written] = {}
         """By source, a write that has been seen."""
@@ -93,9 +94,7 @@ class ReadBack:
     @contextmanager
     def serving(self, new_visitor: Callable[[], Visitor]) -> Iterator[None]:
         """Within the block, threads do the reads that were added. What is left then gets its final read."""
-        threads = [threading.Thread(target=self._serve, args=(new_visitor(),), daemon=True) for _ in range(READERS)]
-        for thread in threads:
-            thread.start()
+        threads = [timekeeping.start(partial(self._serve, new_visitor()), "read-back") for _ in range(READERS)]
         try:
             yield
         finally:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import base64
 import re
 import secrets
-import threading
-import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
@@ -14,6 +12,7 @@ from functools import partial
 from http.cookiejar import parse_ns_headers  # type: ignore[attr-defined]
 from urllib.parse import quote, unquote, urlencode, urlsplit
 
+from blackstart._shared import timekeeping
 from blackstart._shared.patterns import Match, TooSlow, search
 from blackstart._shared.web.tls import Tls
 from loadgen.journey.answers import Answer, Unreadable
@@ -21,6 +20,7 @@ from loadgen.journey.bodies import body_of, fields_of
 from loadgen.journey.file import RANDOM, Capture, JourneyFile, Request
 from loadgen.journey.site import Failed, Outgoing, Site, origin_of
 from loadgen.journey.templates import NAME, Scope, Value
+from reports.rundir.clock import boot_s
 
 REDIRECTS_MAX = 5
 REDIRECTS = (301, 302, 303, 307, 308)
@@ -68,7 +68,7 @@ class SharedLogin:
     def __init__(self, *, is_the_only_one: bool = False) -> None:
         self.is_the_only_one = is_the_only_one
         """Whether another login would end it, so that writers must share it too."""
-        self.lock = threading.Lock()
+        self.lock = timekeeping.lock()
         self.number = 0
         self.cookies: Cookies = defaultdict(dict)
         self.names: Names = {}
@@ -144,7 +144,7 @@ class Session:
         """
         answers = []
         for request in requests:
-            deadline = time.monotonic() + (wait_s if request.method == "GET" else 0.0)
+            deadline = boot_s() + (wait_s if request.method == "GET" else 0.0)
             try:
                 answers.append(self._poll(request, names, deadline, redirect_succeeds=redirect_succeeds))
             except (Failed, Unreadable) as error:
@@ -155,7 +155,7 @@ class Session:
     def _poll(self, request: Request, names: Names, deadline: float, *, redirect_succeeds: bool) -> Answer:
         while True:
             answer = self.send(request, names)
-            has_time = time.monotonic() + POLL_S < deadline
+            has_time = boot_s() + POLL_S < deadline
             try:
                 self.require_success(request, answer, names, redirect_succeeds=redirect_succeeds, is_polled=has_time)
                 for name, capture in request.capture.items():
@@ -163,7 +163,7 @@ class Session:
             except Incomplete:
                 if not has_time:
                     raise
-                time.sleep(POLL_S)
+                timekeeping.sleep(POLL_S)
             else:
                 return answer
 
@@ -323,7 +323,7 @@ class Session:
             if "max-age" in lifetime:
                 has_expired = str(lifetime["max-age"]).startswith(("0", "-"))
             else:
-                has_expired = expires is not None and expires <= time.time()
+                has_expired = expires is not None and expires <= timekeeping.wall_s()
             if value is None or has_expired:
                 cookies.pop(name, None)
             else:

@@ -12,7 +12,8 @@ from blackstart._shared.web.tls import USUAL, Tls, UnusableFiles
 from blackstart.client import DidNotHappen
 from loadgen.journey.answers import Answer
 from loadgen.ports import connect_for, tls_for
-from loadgen.recorder import UNANSWERED, Orders, in_words
+from loadgen.recorder import Orders, in_words
+from reports.rundir.history import UNANSWERED
 
 ADDRESS = "{address}"
 BODY_BYTES_MAX = 64 << 20

@@ -11,7 +11,6 @@ from loadgen.journey.session import Listener, Names, SharedLogin
 from loadgen.journey.site import Site
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.visitor import ValueLog, Visitor
-from loadgen.recorder import Orders
 
 
 class Trial:
@@ -24,7 +23,7 @@ class Trial:
         self,
         source: str,
         file: JourneyFile,
-        orders: Callable[[], Orders],
+        site: Site,
         say: Callable[[str], None] = lambda _: None,
         listener: Listener = lambda *_: None,
     ) -> None:
@@ -32,7 +31,7 @@ class Trial:
         self.setup_failures: list[str] = []
         self.has_one_session = False
         self._file = file
-        self._site = Site(orders)
+        self._site = site
         self._say = say
         self._listener = listener
         self._captured: Names = {}

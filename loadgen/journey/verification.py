@@ -7,12 +7,12 @@ doing. Witnesses tell: they are written just before it, and unless they outlast 
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from blackstart._shared import timekeeping
 from blackstart.workload import Completion
 from loadgen.journey.final_reads import FinalReads, FinalUpdateReads, Sightings
 from loadgen.journey.site import Failed
@@ -116,5 +116,5 @@ def write_some(visitor: Visitor, terms: Terms, count: int, patience_s: float) ->
             writes.append(visitor.write(terms))
             give_up_s = boot_s() + patience_s
         except Failed:
-            time.sleep(RETRY_S)
+            timekeeping.sleep(RETRY_S)
     return writes

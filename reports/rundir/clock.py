@@ -17,8 +17,7 @@ import time
 from pathlib import Path
 from typing import Final, NamedTuple
 
-BOOT_CLOCK: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-"""It never steps, runs while the machine sleeps, and all containers of a machine share it. Only Linux has it."""
+from blackstart._shared import timekeeping
 
 DRIFT_PPM: Final = 200
 """Assumed maximum drift between two machines' clocks: ordinary crystals are within 100 ppm each."""
@@ -66,7 +65,7 @@ def boot_ns() -> int:
     """Nanoseconds on the controller's boot clock."""
     if _SHARED is not None:
         return _SHARED.now_ns()
-    return time.clock_gettime_ns(BOOT_CLOCK) - _AHEAD_NS
+    return timekeeping.keeper.boot_ns() - _AHEAD_NS
 
 
 def boot_s() -> float:

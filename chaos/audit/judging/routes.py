@@ -9,10 +9,10 @@ from statistics import median, mode
 from typing import NamedTuple
 
 from chaos.audit.model import Link
-from loadgen.recorder import UNANSWERED
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, whole_percent
 from reports.rundir import CheckResult
+from reports.rundir.history import UNANSWERED
 from reports.rundir.verdict import AlertReview
 
 TAIL_S = 3.0

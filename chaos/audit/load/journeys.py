@@ -22,7 +22,7 @@ from chaos.machines.docker.sharing import Inspected
 from loadgen.journey import file
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
 from loadgen.journey.session import ONE_SESSION
-from loadgen.journey.site import Failed
+from loadgen.journey.site import Failed, Site
 from loadgen.journey.trial import Trial
 from loadgen.recorder import Orders
 from loadgen.workloads.journey import Written
@@ -91,7 +91,7 @@ class Trials:
         kept = {}
         for name, text in traffic.journeys.items():
             self._sandbox.say(f"trying {name}")
-            trial = Trial(name, file.parse(text, name, os.environ), self._orders)
+            trial = Trial(name, file.parse(text, name, os.environ), Site(self._orders))
             try:
                 trial.prove(partial(self._execute, traffic))
             except Doubled as why:

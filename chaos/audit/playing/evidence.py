@@ -15,7 +15,6 @@ from chaos.audit.planning.playbooks import SLOWING, WRITABLE
 from chaos.engine.game import GameDay
 from chaos.systems.aftermath import RECOVERED
 from loadgen.journey.visitor import writes_in
-from loadgen.recorder import UNANSWERED
 from reports.audit.result import Writes
 from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.evidence import History
@@ -23,7 +22,7 @@ from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
 from reports.rehearsals import wording_of
 from reports.rundir import CheckResult, Event, Verdict
-from reports.rundir.history import QUERY, REQUEST
+from reports.rundir.history import QUERY, REQUEST, UNANSWERED
 from reports.rundir.host import HostSample
 
 CROWDED_SHARE, CROWDED_SAMPLES = 0.9, 3

@@ -37,6 +37,7 @@ from chaos.engine.game import SWEEP_S
 from loadgen.journey import driver, file
 from loadgen.journey.client import terms_of
 from loadgen.journey.read_back import ReadBack
+from loadgen.journey.site import Site
 from loadgen.journey.trial import Trial
 from loadgen.journey.updates import Updater
 from loadgen.journey.visitor import writes_in
@@ -97,7 +98,7 @@ class MemoryRunner:
         self._world.store.rows = self._saved
 
     def proven_journeys(self):
-        trial = Trial(SOURCE, self._file, lambda: Orders(run="", nodes=[], host=HOST))
+        trial = Trial(SOURCE, self._file, Site(lambda: Orders(run="", nodes=[], host=HOST)))
         trial.prove(None)
         return [trial]
 

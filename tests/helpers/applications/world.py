@@ -2,15 +2,14 @@
 
 import json
 import sys
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from email.message import Message
 from random import Random
-from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import pytest
 
-from loadgen.journey import final_reads
+from blackstart._shared.timekeeping import Timekeeper, kept_by
 from loadgen.journey.answers import Answer
 from loadgen.journey.generators.from_recording import journey_of
 from loadgen.journey.generators.recording import read_recording
@@ -28,7 +27,7 @@ WITHIN = "6s"
 ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "chaos.audit.", "canaries.", "reports.rundir.clock")
 
 
-class Clock:
+class Clock(Timekeeper):
     """Stands in for the module ``time``. No two readings are the same."""
 
     def __init__(self):
@@ -40,8 +39,13 @@ class Clock:
 
     monotonic = time
 
-    def clock_gettime_ns(self, _):
+    wall_s = time
+
+    def boot_ns(self):
         return round(self.time() * 1e9)
+
+    def map(self, function, items, workers):
+        return map(function, items)
 
     def sleep(self, seconds):
         self._now_s += max(0.0, seconds)
@@ -118,11 +122,10 @@ class World:
     @contextmanager
     def connected(self):
         """Within the block, the product sends its requests here, one after the other, and goes by this clock."""
-        with pytest.MonkeyPatch.context() as patch:
+        with pytest.MonkeyPatch.context() as patch, kept_by(self.clock):
             for name, module in list(sys.modules.items()):
                 if name.startswith(ON_THE_VIRTUAL_CLOCK) and hasattr(module, "time"):
                     patch.setattr(module, "time", self.clock)
-            patch.setattr(final_reads, "ThreadPoolExecutor", lambda _: nullcontext(SimpleNamespace(map=map)))
             patch.setattr(Site, "send", self._send)
             yield patch
 

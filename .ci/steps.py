@@ -66,7 +66,7 @@ SHARED = """
     loadgen/{__init__.py,address.py,arrivals.py,distributions.py,driver.py,encoding.py,fleet.py,loop.py,plugin.py}
     loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
     reports/{__init__.py,all_figures.py,canaries.py,checkers,conclude.py,expectations.py,figures.py,first_violation.py}
-    reports/{judge.py,metrics.py,phrases.py,pressure.py,regressions.py,review,run_claims.py,rundir,system_report.py}
+    reports/{harm,judge.py,metrics.py,phrases.py,pressure.py,regressions.py,review,run_claims.py,rundir,system_report.py}
     reports/{named_results.py,violations.py,wording.py}
 """
 """What most steps go through. It is the subject of the two that play each way in to the product."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from blackstart.excuses import Excuse
-from chaos.audit.model import Layout, Place
+from chaos.audit.model.layout import Layout, Place
 from chaos.audit.planning.gaps import Gap, on_volume
 from reports.audit.result import Control, volumes_in_words
 from reports.phrases import listed

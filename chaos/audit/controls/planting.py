@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from blackstart.errors import Deviation
-from chaos.audit.model import Place
+from chaos.audit.model.layout import Place
 from chaos.audit.playing.runner import Runner
 from loadgen.journey.final_reads import Sightings
 from loadgen.journey.list_gaps import SAME_TIME_S

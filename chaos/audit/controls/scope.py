@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from chaos.audit.model import Layout, Link, Place
+from chaos.audit.model.layout import Layout, Link, Place
 
 
 def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[Place]]:

@@ -12,7 +12,7 @@ from typing import Any
 
 from chaos.audit.copy import policy
 from chaos.audit.copy.project import Project, literal
-from chaos.audit.data.stores import kind_by_image
+from chaos.audit.model.stores import kind_by_image
 
 FILES_MAX, BYTES_MAX = 1000, 16 << 20
 """A larger directory holds data, without which a service starts as well."""

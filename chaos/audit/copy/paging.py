@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from chaos.audit.copy.project import Project, Service
 from chaos.audit.copy.trimming import LeftOut
-from chaos.audit.data.stores import image_name
+from chaos.audit.model.stores import image_name
 
 PROMETHEUS, ALERTMANAGER = "prometheus", "alertmanager"
 _PROGRAMS: Final = {PROMETHEUS: re.compile("prometheus"), ALERTMANAGER: re.compile("(prometheus-)?alertmanager")}

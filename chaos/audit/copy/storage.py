@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
 from chaos.audit.copy.project import Project, Service, replicas
-from chaos.audit.data.stores import kind_by_image
+from chaos.audit.model.stores import kind_by_image
 
 Mount = dict[str, Any]
 

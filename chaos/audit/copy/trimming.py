@@ -10,7 +10,7 @@ from typing import NamedTuple
 from chaos.audit.copy import policy
 from chaos.audit.copy.document import tagged
 from chaos.audit.copy.project import HOOKS, Project, Service, dependencies
-from chaos.audit.data.stores import image_name, kind_by_image
+from chaos.audit.model.stores import image_name, kind_by_image
 from reports.phrases import shortened
 
 NEED_THE_SOCKET = re.compile("traefik|proxy|autoheal|watchtower|companion|docker-gen|ofelia|dozzle|portainer")

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import docker.errors
 
-from chaos.audit.copy.sandbox import Sandbox, mount_points, root_of
+from chaos.audit.docker.sandbox import Sandbox, mount_points, root_of
 from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected
 

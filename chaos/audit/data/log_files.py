@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from chaos.audit.copy.sandbox import Sandbox, root_of
 from chaos.audit.data.files import copy_out
-from chaos.audit.model import Layout
+from chaos.audit.docker.sandbox import Sandbox, root_of
+from chaos.audit.model.layout import Layout
 from chaos.machines.agent.host import HostError
 
 SIZE_MAX = 64 << 20

@@ -9,10 +9,10 @@ from pathlib import PurePosixPath
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import Deviation
-from chaos.audit.copy.sandbox import Sandbox, address_of, mount_points, root_of
-from chaos.audit.data import stores
-from chaos.audit.data.purposes import CACHE_LABEL, purpose_of
-from chaos.audit.model import Store
+from chaos.audit.docker.sandbox import Sandbox, address_of, mount_points, root_of
+from chaos.audit.model import stores
+from chaos.audit.model.layout import Store
+from chaos.audit.model.purposes import CACHE_LABEL, purpose_of
 from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected, overlapping
 from loadgen.clients import SHIPPED

@@ -9,10 +9,10 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, EVER, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
-from chaos.audit.model import Layout, Volume
+from chaos.audit.docker.sandbox import Sandbox
+from chaos.audit.model.layout import Layout, Volume
 from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
 from chaos.machines.docker.sharing import Inspected, overlapping

@@ -11,12 +11,12 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from itertools import product
 
-from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.data.headcount import Headcount
 from chaos.audit.data.store_discovery import connect, message_of, output_of
-from chaos.audit.data.stores import client_of
-from chaos.audit.discovery import sockets
-from chaos.audit.model import Layout, Link
+from chaos.audit.docker import sockets
+from chaos.audit.docker.sandbox import Sandbox, each_container
+from chaos.audit.model.headcount import Headcount
+from chaos.audit.model.layout import Layout, Link
+from chaos.audit.model.stores import client_of
 from chaos.machines.docker.containers import networks_of
 from loadgen.clients.base import Consumer
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from chaos.audit.copy.project import Project
 from chaos.audit.discovery.expectation import declared_links
-from chaos.audit.model import Layout, Link
+from chaos.audit.model.layout import Layout, Link
 from chaos.audit.planning.gaps import advice_for, possible_links
 from chaos.audit.planning.series import tiers
 from reports.audit.result import Audit, Dependency, ServiceInfo

@@ -6,8 +6,8 @@ import os
 
 from chaos.audit.copy.paging import PROMETHEUS, server_in
 from chaos.audit.copy.project import Project, replicas
-from chaos.audit.data import stores
-from chaos.audit.model import Layout, Link, Monitoring, Service, Store, Traffic, Volume, role_of
+from chaos.audit.model import stores
+from chaos.audit.model.layout import Layout, Link, Monitoring, Service, Store, Traffic, Volume, role_of
 from loadgen.clients import SHIPPED
 
 USUAL_NOTICE_S = 50.0

@@ -13,15 +13,15 @@ from blackstart.errors import Deviation
 from chaos.audit.controls import coverage, scope
 from chaos.audit.controls.baseline import FlawWithoutFault, refuse_flaws, try_restart
 from chaos.audit.controls.planting import plant_losses
-from chaos.audit.copy.sandbox import each_container
-from chaos.audit.data import stores
+from chaos.audit.copy.startup import declared_ports, protocols
 from chaos.audit.data.durability import durability_gaps
 from chaos.audit.data.store_discovery import StoreDiscovery, message_of, usage_of, with_purpose
 from chaos.audit.data.volumes import Changed, VolumeSurvey, changed_data
 from chaos.audit.data.workers import Workers
-from chaos.audit.discovery import sockets
+from chaos.audit.discovery.alerting import find_monitoring
 from chaos.audit.discovery.expectation import declared_links
-from chaos.audit.discovery.startup import declared_ports, protocols
+from chaos.audit.docker import sockets
+from chaos.audit.docker.sandbox import each_container
 from chaos.audit.judging.explanations import log_excerpt, software_in, usual_shapes
 from chaos.audit.judging.routes import Observation, Request, errors_of, usual_latencies
 from chaos.audit.load import choosing
@@ -31,11 +31,11 @@ from chaos.audit.load.finding import RouteFinder
 from chaos.audit.load.journeys import DoublesWrites, Trials
 from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import errors_at, orders_for, pages_of
-from chaos.audit.model import Layout, Link, Service, Store, Traffic
+from chaos.audit.model import stores
+from chaos.audit.model.layout import Layout, Link, Service, Store, Traffic
 from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import BASELINE
-from chaos.audit.playing.alerting import find_monitoring
 from chaos.audit.playing.runner import Runner
 from chaos.machines.docker.health import health_of
 from chaos.machines.docker.sharing import Inspected

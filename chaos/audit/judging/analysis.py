@@ -8,9 +8,9 @@ from statistics import mode
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.data.purposes import CACHE_LABEL
 from chaos.audit.judging.routes import ERRORS_MAX, Observation, Request, Route, Waiting, errors_of
-from chaos.audit.model import Layout, Traffic
+from chaos.audit.model.layout import Layout, Traffic
+from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.series import RECREATE, SILENT, UNREACHABLE, Experiment
 from loadgen.ports import host_and_port
 from loadgen.urls import routes_of

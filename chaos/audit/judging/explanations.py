@@ -7,8 +7,8 @@ import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from chaos.audit.data.purposes import CACHE_LABEL
-from chaos.audit.model import Layout
+from chaos.audit.model.layout import Layout
+from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.series import RECREATE, UNREACHABLE, Experiment
 from chaos.machines.docker.sharing import Inspected
 from reports.audit.result import WITHOUT_FAULT

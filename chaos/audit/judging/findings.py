@@ -10,7 +10,7 @@ from chaos.audit.judging import explanations
 from chaos.audit.judging.analysis import LASTING, Analysis, Suspect
 from chaos.audit.judging.observations import Record, records_of, too_few_writes, unchecked_writes, without_a_list
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Layout
+from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import Experiment
 from reports.audit.result import Audit, Finding, Outcome, Untested
 

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from statistics import median, mode
 from typing import NamedTuple
 
-from chaos.audit.model import Link
+from chaos.audit.model.layout import Link
 from reports.audit.result import Cell, Writes
 from reports.phrases import latency, whole_percent
 from reports.rundir import CheckResult

@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 
 from chaos.audit.load.browsing import origin_of
 from chaos.audit.load.reach import Use
-from chaos.audit.model import ROUTE_RATE, Link
+from chaos.audit.model.layout import ROUTE_RATE, Link
 
 PAGES_MORE = 2
 """Beyond those that reach a link which no other route does."""

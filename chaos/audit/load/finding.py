@@ -9,15 +9,15 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from blackstart.errors import InputError
-from chaos.audit.copy.sandbox import Sandbox, address_of
-from chaos.audit.discovery import sockets
-from chaos.audit.discovery.startup import PATIENCE_S
+from chaos.audit.copy.startup import PATIENCE_S
+from chaos.audit.docker import sockets
+from chaos.audit.docker.sandbox import Sandbox, address_of
 from chaos.audit.load import entries
 from chaos.audit.load.browsing import Browser, is_repeatable, origin_of, without_query
 from chaos.audit.load.choosing import Candidate
 from chaos.audit.load.requesting import POLL_S, await_urls, errors_at, orders_for
 from chaos.audit.load.traffic import with_openapi
-from chaos.audit.model import Service, Traffic
+from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning.gaps import NEEDS_A_LOGIN, Gap, of_route
 from chaos.machines.docker.sharing import Inspected
 from loadgen.journey.generators.specification import Specification

@@ -13,10 +13,10 @@ from msgspec import structs
 
 from blackstart import Node
 from blackstart.errors import Deviation, InputError
-from chaos.audit.copy.sandbox import Sandbox, address_of
+from chaos.audit.docker.sandbox import Sandbox, address_of
 from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import orders_for
-from chaos.audit.model import Traffic, role_of
+from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
 from chaos.machines.docker.sharing import Inspected
 from loadgen.journey import file

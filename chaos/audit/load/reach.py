@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Mapping
 from statistics import median
 from typing import NamedTuple
 
-from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.model import Link
+from chaos.audit.docker.sandbox import Sandbox
+from chaos.audit.model.layout import Link
 
 IDLE_S = 2.0
 TIMES = 5

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from blackstart import Node
-from chaos.audit.copy.sandbox import Sandbox, address_of
-from chaos.audit.discovery.startup import PATIENCE_S
-from chaos.audit.model import Traffic, role_of
+from chaos.audit.copy.startup import PATIENCE_S
+from chaos.audit.docker.sandbox import Sandbox, address_of
+from chaos.audit.model.layout import Traffic, role_of
 from chaos.machines.docker import engine
 from loadgen import urls
 from loadgen.recorder import Orders

@@ -15,7 +15,7 @@ from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.load import entries
 from chaos.audit.load.openapi import routes_in
-from chaos.audit.model import Traffic, role_of
+from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
 from chaos.systems.file import JOURNEYS_MAX, TargetFile
 from chaos.systems.load import require_locust

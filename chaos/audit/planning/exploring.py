@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from blackstart.claims import Claim, as_id
 from blackstart.errors import InputError
-from chaos.audit.model import Layout, role_of
+from chaos.audit.model.layout import Layout, role_of
 from chaos.audit.planning import playbooks
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import series

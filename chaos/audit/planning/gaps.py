@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.model import Layout, Link, Store
+from chaos.audit.model.layout import Layout, Link, Store
 from chaos.audit.planning.series import RECREATE, RESTORE_EXPERIMENT, Experiment
 from reports.audit.result import Untested, as_label
 from reports.phrases import counted, shortened

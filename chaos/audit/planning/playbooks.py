@@ -8,14 +8,14 @@ from typing import Any
 
 import yaml
 
-from chaos.audit.data.stores import client_of
 from chaos.audit.judging.analysis import can_hang, is_cache_outage
 from chaos.audit.judging.routes import slow_above_s
 from chaos.audit.load.choosing import WRITE_RATE_MAX
-from chaos.audit.model import Layout, Service, Volume, role_of
+from chaos.audit.model.layout import Layout, Service, Volume, role_of
+from chaos.audit.model.stores import client_of
+from chaos.audit.planning import rehearsals as rehearsal_playbooks
+from chaos.audit.planning.rehearsals import REHEARSED
 from chaos.audit.planning.series import RECREATE, Experiment, tiers
-from chaos.audit.rehearsals import playbooks as rehearsal_playbooks
-from chaos.audit.rehearsals.playbooks import REHEARSED
 from chaos.engine.records import written
 from chaos.systems.file import NO_DATA
 from loadgen.distributions import KEYS_MAX

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from chaos.audit.model import Layout
+from chaos.audit.model.layout import Layout
 from chaos.audit.planning import playbooks
 from chaos.audit.planning.series import OF_THE_DISK, RECREATE, series
 from loadgen.clients.base import PASSWORD_VARIABLE

@@ -8,8 +8,8 @@ from itertools import compress, permutations
 from typing import NamedTuple
 
 from blackstart.errors import InputError
-from chaos.audit.model import Layout, Service, Store, SurgePlan, Traffic, Volume, role_of
-from chaos.audit.rehearsals.request import NONE, Rehearsals
+from chaos.audit.model.layout import Layout, Service, Store, SurgePlan, Traffic, Volume, role_of
+from chaos.audit.model.rehearsals import NONE, Rehearsals
 
 TITLES = {
     "baseline": "no fault",
@@ -128,7 +128,7 @@ RECREATE = Experiment("recreate")
 RESTORE_EXPERIMENT, UPGRADE_EXPERIMENT = Experiment("restore"), Experiment("upgrade")
 SURGE_EXPERIMENT, SURGE_CONTROL = Experiment("surge"), Experiment("surge-control")
 REHEARSALS = (RESTORE_EXPERIMENT, UPGRADE_EXPERIMENT, SURGE_EXPERIMENT)
-"""In the order of the fields of :class:`~chaos.audit.rehearsals.request.Rehearsals`."""
+"""In the order of the fields of :class:`~chaos.audit.model.rehearsals.Rehearsals`."""
 
 
 def series(layout: Layout) -> list[Experiment]:

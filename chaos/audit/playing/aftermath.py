@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from chaos.audit.copy.sandbox import Sandbox, each_container
 from chaos.audit.data.workers import ASKS_WITHIN_S, LOOK_S, LOOKS_MAX, Workers
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Layout, Link
+from chaos.audit.model.layout import Layout, Link
 
 POLL_S = 1.0
 STEADY_S = 3.5

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from chaos.audit.copy.handover import handed_over
+from chaos.audit.docker.handover import handed_over
 from chaos.audit.playing.runner import Runner
 from chaos.engine.environment import Environment
 from chaos.engine.game import GameDay, Listener

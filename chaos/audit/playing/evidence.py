@@ -10,7 +10,7 @@ from statistics import fmean
 from msgspec.structs import replace
 
 from chaos.audit.judging.routes import STUCK_S, TAIL_S, Observation, Request, Route
-from chaos.audit.model import Layout, role_of
+from chaos.audit.model.layout import Layout, role_of
 from chaos.audit.planning.playbooks import SLOWING, WRITABLE
 from chaos.engine.game import GameDay
 from chaos.systems.aftermath import RECOVERED

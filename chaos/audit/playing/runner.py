@@ -17,29 +17,29 @@ from msgspec import structs
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
-from chaos.audit.controls.restarts import Restarts
-from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.copy.startup import PATIENCE_S, Startup, usual_recovery_s
 from chaos.audit.data.files import databases_in
 from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
 from chaos.audit.data.log_files import LogFiles
-from chaos.audit.data.recreation import Recreation
 from chaos.audit.data.volumes import DATABASES_MAX
 from chaos.audit.data.workers import ASKS_WITHIN_S, Workers
-from chaos.audit.discovery.startup import PATIENCE_S, Startup, usual_recovery_s
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.judging.routes import Observation, Route
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load, errors_at, redirects_at
 from chaos.audit.load.traffic import journeys_as_in
-from chaos.audit.model import Layout, Link, Traffic, role_of
+from chaos.audit.model.layout import Layout, Link, Traffic, role_of
+from chaos.audit.model.rehearsals import Rehearsals
 from chaos.audit.planning import playbooks
+from chaos.audit.planning.rehearsals import REHEARSED
 from chaos.audit.planning.series import RECREATE, Experiment
 from chaos.audit.playing.aftermath import Aftermath
 from chaos.audit.playing.evidence import observe, routes_are_well
-from chaos.audit.rehearsals.playbooks import REHEARSED
+from chaos.audit.playing.recreation import Recreation
 from chaos.audit.rehearsals.rehearsal import Rehearsal
-from chaos.audit.rehearsals.request import Rehearsals
 from chaos.audit.rehearsals.restore import Restore
 from chaos.audit.rehearsals.upgrade import Upgrade
+from chaos.audit.restarts import Restarts
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, following, signals
 from chaos.engine.system import RunOptions

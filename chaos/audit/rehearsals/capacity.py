@@ -9,10 +9,10 @@ from statistics import median
 from typing import NamedTuple
 
 from blackstart.errors import Deviation
-from chaos.audit.copy.resources import limit_processor, processor_seconds
-from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.docker.resources import limit_processor, processor_seconds
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.load.requesting import orders_for
-from chaos.audit.model import Traffic
+from chaos.audit.model.layout import Traffic
 from loadgen import urls
 from loadgen.recorder import Orders
 

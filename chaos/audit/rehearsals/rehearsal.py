@@ -10,12 +10,12 @@ from typing import Any
 
 from blackstart.errors import Deviation, Interrupted
 from chaos.actions import Planned
-from chaos.audit.controls.restarts import Restarts
-from chaos.audit.copy.sandbox import Sandbox, each_container
-from chaos.audit.discovery.startup import RECOVERY_S, DoesNotStart, Startup
+from chaos.audit.copy.startup import RECOVERY_S, DoesNotStart, Startup
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load
-from chaos.audit.model import Layout, Traffic
+from chaos.audit.model.layout import Layout, Traffic
+from chaos.audit.restarts import Restarts
 from chaos.engine.stop import StopRequest
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import RETRY_S, Verification

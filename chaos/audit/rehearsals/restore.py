@@ -13,9 +13,9 @@ from rich import filesize
 
 from blackstart._shared.credentials import redacted
 from blackstart.errors import Deviation
-from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.load.journeys import Trials
-from chaos.audit.model import Layout, Traffic
+from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal
 from chaos.playbook.passwords import masked, passwords_in
 from chaos.playbook.rehearsals import BackupProcedure, Step

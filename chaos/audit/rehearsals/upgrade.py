@@ -12,12 +12,12 @@ from graphlib import TopologicalSorter
 from typing import TypeVar
 
 from blackstart.errors import Deviation
+from chaos.audit.copy.older import have_same_files
 from chaos.audit.copy.project import dependencies, replicas
 from chaos.audit.copy.release import Release
-from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.load.journeys import Trials
-from chaos.audit.model import Layout, Traffic
-from chaos.audit.rehearsals.older import have_same_files
+from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal
 from chaos.machines.docker.sharing import Inspected
 from loadgen.journey.verification import NotRestarted

@@ -23,7 +23,7 @@ from typing import IO
 from msgspec import structs
 
 from blackstart.errors import ExitCode
-from chaos.audit.copy.removal import remove_abandoned
+from chaos.audit.docker.removal import remove_abandoned
 from chaos.audit.vm.compose import SOCKET
 from chaos.audit.vm.messages import Cancel, Channel, ComposeCall, ComposeResult, Message, Output, Signal, Start
 

@@ -18,9 +18,9 @@ from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
 from chaos.audit.discovery.expectation import expected
-from chaos.audit.model import Traffic
+from chaos.audit.model.layout import Traffic
+from chaos.audit.model.rehearsals import Rehearsals, read_backup
 from chaos.audit.planning.series import refuse_inconceivable
-from chaos.audit.rehearsals.request import Rehearsals, read_backup
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (

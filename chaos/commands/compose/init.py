@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError
-from chaos.audit.discovery.startup import usual_recovery_s
+from chaos.audit.copy.startup import usual_recovery_s
 from chaos.audit.planning import scaffold
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped

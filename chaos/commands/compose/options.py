@@ -14,22 +14,22 @@ from typing import Annotated, NamedTuple
 import typer
 
 from blackstart.errors import InputError
+from chaos.audit.auditing.rehearsing import on_older_release
 from chaos.audit.copy import project
 from chaos.audit.copy.bound_volumes import with_bound_volumes
-from chaos.audit.copy.firewall import ALLOWANCES
+from chaos.audit.copy.older import compose_files_of, with_shared_files
 from chaos.audit.copy.paging import without_alertmanager
 from chaos.audit.copy.project import Project
-from chaos.audit.copy.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery.survey import Discovery
+from chaos.audit.docker.firewall import ALLOWANCES
+from chaos.audit.docker.sandbox import Sandbox, private_copy, refuse_unsafe
 from chaos.audit.load.traffic import journeys_as_in, traffic_as_in, traffic_of
-from chaos.audit.model import Traffic
+from chaos.audit.model.layout import Traffic
+from chaos.audit.model.rehearsals import NONE, Rehearsals
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.playing.environment import CopyEnvironment
 from chaos.audit.playing.runner import Runner, targets_on
-from chaos.audit.rehearsals.examining import on_older_release
-from chaos.audit.rehearsals.older import compose_files_of, with_shared_files
-from chaos.audit.rehearsals.request import NONE, Rehearsals
 from chaos.audit.vm.launcher import run_beside_the_engine
 from chaos.audit.vm.sharing import refuse_unshared
 from chaos.broken_pipe import signals_interrupt

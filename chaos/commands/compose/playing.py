@@ -12,20 +12,20 @@ from pathlib import Path
 from blackstart._shared.processors import usable_cores
 from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
+from chaos.audit.auditing.auditor import Auditor
+from chaos.audit.auditing.copies import Copies, available_bytes, copies_for, queue_of
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.controls.baseline import FlawWithoutFault
-from chaos.audit.copy.resources import memory_bytes
+from chaos.audit.copy.startup import RECOVERY_S, usual_recovery_s
 from chaos.audit.discovery.description import describe
-from chaos.audit.discovery.startup import RECOVERY_S, usual_recovery_s
 from chaos.audit.discovery.survey import BaselineFails, Discovery
+from chaos.audit.docker.resources import memory_bytes
 from chaos.audit.judging.findings import add_unclean_stops
-from chaos.audit.model import Traffic
+from chaos.audit.model.layout import Traffic
 from chaos.audit.planning import gaps
 from chaos.audit.planning.series import Experiment, refuse_unmatched, selected, series
-from chaos.audit.playing.auditor import Auditor
-from chaos.audit.playing.copies import Copies, available_bytes, copies_for, queue_of
 from chaos.audit.playing.evidence import processors
 from chaos.audit.playing.runner import Runner
-from chaos.audit.playing.scheduler import Turns
 from chaos.commands.compose import show
 from chaos.commands.compose.options import Limits, Subject
 from chaos.commands.terminal import console

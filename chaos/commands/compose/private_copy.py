@@ -17,7 +17,7 @@ from chaos.engine.environment import Environment
 from chaos.playbook import Playbook, find, load
 
 if TYPE_CHECKING:
-    from chaos.audit.rehearsals.request import Rehearsals
+    from chaos.audit.model.rehearsals import Rehearsals
 
 
 class PrivateCopy(NamedTuple):
@@ -65,7 +65,7 @@ def may_be_drill(playbook: str, values: Sequence[str]) -> bool:
 
 
 def rehearsals_in(playbook: str, values: Sequence[str]) -> Rehearsals:
-    from chaos.audit.rehearsals.request import NONE, Rehearsals
+    from chaos.audit.model.rehearsals import NONE, Rehearsals
 
     written = _read_ahead(playbook, values)
     return NONE if written is None else Rehearsals.of(written)

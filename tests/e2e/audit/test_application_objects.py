@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from blackstart import Node
-from chaos.audit.data.purposes import purpose_of
 from chaos.audit.data.store_discovery import write_mark
+from chaos.audit.model.purposes import purpose_of
 from loadgen.plugin import load_client
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import needs

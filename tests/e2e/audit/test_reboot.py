@@ -12,7 +12,7 @@ import pytest
 from blackstart.errors import InputError
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.project import Project, normalized
-from chaos.audit.copy.sandbox import private_copy
+from chaos.audit.docker.sandbox import private_copy
 from chaos.engine.stop import StopRequest
 from chaos.machines import state_dir
 from chaos.machines.docker import engine

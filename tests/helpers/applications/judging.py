@@ -22,17 +22,17 @@ from canaries.journey_store import JourneyOrders, JourneyStore
 from canaries.probing import Recorder as ProbeRecorder
 from canaries.write_log import WriteLog
 from canaries.writer import WritingCanary
+from chaos.audit.auditing.auditor import Auditor
+from chaos.audit.auditing.copies import queue_of
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.controls.baseline import FlawWithoutFault
 from chaos.audit.discovery.description import describe
 from chaos.audit.discovery.survey import Discovery
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Layout, Service, Store, Traffic
+from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning import gaps, playbooks
 from chaos.audit.planning.series import Experiment, selected, series
-from chaos.audit.playing.auditor import Auditor
-from chaos.audit.playing.copies import queue_of
 from chaos.audit.playing.evidence import _requests_by_route, count_writes
-from chaos.audit.playing.scheduler import Turns
 from chaos.engine.game import SWEEP_S
 from loadgen.journey import driver, file
 from loadgen.journey.client import terms_of

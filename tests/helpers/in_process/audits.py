@@ -4,12 +4,12 @@ from contextlib import nullcontext, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
+from chaos.audit.auditing.auditor import Auditor
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.discovery.description import describe
 from chaos.audit.judging.routes import Observation, Request
-from chaos.audit.model import Layout, Service, Store, Traffic
+from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.series import Experiment
-from chaos.audit.playing.auditor import Auditor
-from chaos.audit.playing.scheduler import Turns
 from reports.audit.result import Audit
 
 LAYOUT = Layout(

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart.errors import Deviation
+from chaos.audit.auditing import copies
+from chaos.audit.auditing.copies import Copies, Queue, copies_for
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.planning.gaps import of_budget
-from chaos.audit.playing import copies
-from chaos.audit.playing.copies import Copies, Queue, copies_for
-from chaos.audit.playing.scheduler import Turns
 from chaos.engine.stop import StopRequest, thread_crashes
 from tests.helpers.blackstart import wait_until
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audited, seen

@@ -11,9 +11,9 @@ from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.document import Copy, boot_mark
 from chaos.audit.copy.policy import refusals
 from chaos.audit.copy.project import Port, Project, load, normalized, read_output
-from chaos.audit.copy.sandbox import refuse_unsafe
 from chaos.audit.copy.storage import Storage
 from chaos.audit.copy.trimming import trimmed
+from chaos.audit.docker.sandbox import refuse_unsafe
 from chaos.machines.agent.targetops.volumes import copy_tree, survey_tree
 from tests.helpers.programs import needs
 

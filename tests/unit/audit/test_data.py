@@ -11,13 +11,13 @@ import yaml
 
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
+from chaos.audit.auditing.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.data.integrity import Unchecked, check
-from chaos.audit.data.stores import identify
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Service, Store, Volume
+from chaos.audit.model.layout import Service, Store, Volume
+from chaos.audit.model.stores import identify
 from chaos.audit.planning import playbooks, scaffold
 from chaos.audit.planning.series import RECREATE, Experiment, selected, series
-from chaos.audit.playing.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.playing.runner import Runner
 from chaos.machines.agent.targetops.volumes import written_files
 from chaos.systems import file

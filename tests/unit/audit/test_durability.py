@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from chaos.audit.data import durability
-from chaos.audit.model import Service, Store
+from chaos.audit.model.layout import Service, Store
 from loadgen.clients.base import Volatile
 from loadgen.clients.rabbitmq import RabbitMQ
 from reports.audit.result import Writes

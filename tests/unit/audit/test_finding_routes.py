@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from blackstart import Node
-from chaos.audit.discovery import sockets
+from chaos.audit.docker import sockets
 from chaos.audit.load.browsing import PAGES_MAX, Browser
 from chaos.audit.load.choosing import Candidate, chosen, route_rate, write_rate
 from chaos.audit.load.reach import Use, links_used

@@ -7,12 +7,12 @@ import pytest
 
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
-from chaos.audit.data.stores import kind_by_image, logins, safe_command
-from chaos.audit.discovery.startup import usual_recovery_s
+from chaos.audit.copy.startup import usual_recovery_s
 from chaos.audit.judging.analysis import Analysis, can_hang
 from chaos.audit.judging.explanations import usual_shapes
 from chaos.audit.judging.routes import Request
-from chaos.audit.model import Traffic
+from chaos.audit.model.layout import Traffic
+from chaos.audit.model.stores import kind_by_image, logins, safe_command
 from chaos.audit.planning import gaps, scaffold
 from chaos.audit.planning.series import Experiment
 from chaos.systems import file

@@ -9,12 +9,12 @@ import pytest
 from msgspec import structs
 
 from blackstart.errors import Deviation, PlatformError
-from chaos.audit.discovery import sockets
 from chaos.audit.discovery.survey import BaselineFails, Discovery
+from chaos.audit.docker import sockets
 from chaos.audit.judging.explanations import software_in
 from chaos.audit.judging.routes import Observation
 from chaos.audit.load.journeys import Trials
-from chaos.audit.model import Service, Traffic
+from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning import gaps
 from chaos.audit.planning.series import Experiment
 from chaos.commands.compose import playing
@@ -125,7 +125,7 @@ def test_a_hang_names_the_setting_of_a_recognised_caller(image, command, variabl
 
 def test_a_copy_with_a_fault_that_could_not_be_reverted_is_not_played_on_again(monkeypatch):
     damaged = []
-    monkeypatch.setattr("chaos.audit.playing.auditor.Auditor.repair", lambda self, _: damaged.append(self._damaged))
+    monkeypatch.setattr("chaos.audit.auditing.auditor.Auditor.repair", lambda self, _: damaged.append(self._damaged))
     held = Observation(trouble="db has ended, but /dev/loop7 is still mounted", has_left_a_fault=True)
     assert audited(CRASH, held, seen()).verdict == "passed"
     assert damaged == [False, True]

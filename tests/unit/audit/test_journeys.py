@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from blackstart.workload import Completion
-from chaos.audit.model import Service, Store
+from chaos.audit.auditing.auditor import CUTS_MAX
+from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.model.layout import Service, Store
 from chaos.audit.planning.playbooks import playbook
 from chaos.audit.planning.series import Experiment, series
-from chaos.audit.playing.auditor import CUTS_MAX
 from chaos.audit.playing.evidence import count_writes
-from chaos.audit.playing.scheduler import Turns
 from loadgen.clients.base import Persistence
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms

@@ -8,7 +8,7 @@ import pytest
 
 from blackstart.change import Lease
 from blackstart.errors import FaultRefused, InputError, PlatformError
-from chaos.audit.copy import firewall, removal, sandbox
+from chaos.audit.docker import firewall, removal, sandbox
 from chaos.machines.agent.host import HostError
 from chaos.machines.agent.targetops import volumes
 from chaos.machines.docker import engine

@@ -8,14 +8,15 @@ import pytest
 
 from blackstart.errors import Deviation, InputError
 from chaos.actions import Planned
+from chaos.audit.auditing import surge
 from chaos.audit.copy.document import Copy
+from chaos.audit.copy.older import compose_files_of, with_shared_files
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.release import Release
-from chaos.audit.copy.stopping import stop_or_kill
+from chaos.audit.docker.stopping import stop_or_kill
 from chaos.audit.judging.routes import Observation, Request
-from chaos.audit.rehearsals import capacity, surge
-from chaos.audit.rehearsals.older import compose_files_of, with_shared_files
-from chaos.audit.rehearsals.request import Rehearsals, read_backup
+from chaos.audit.model.rehearsals import Rehearsals, read_backup
+from chaos.audit.rehearsals import capacity
 from chaos.audit.rehearsals.upgrade import changed_services
 from chaos.commands.show import options_text
 from chaos.systems.surges import curve_of

@@ -9,7 +9,7 @@ from chaos.audit.copy.storage import Storage
 from chaos.audit.data import volumes
 from chaos.audit.data.files import File
 from chaos.audit.data.volumes import VolumeSurvey
-from chaos.audit.model import Layout, Service, Store, Traffic
+from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.playbooks import target_file
 from chaos.audit.planning.series import Experiment
 

@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError
 from etcd3gw.exceptions import Etcd3Exception
 
 from blackstart.client import BadClient, DidNotHappen, Invocation
-from chaos.audit.discovery.sockets import protocol_at
+from chaos.audit.docker.sockets import protocol_at
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.plugin import load_client
 from tests.helpers.blackstart import wait_until

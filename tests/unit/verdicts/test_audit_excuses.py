@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from blackstart.claims import Stop
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.data.files import File
-from chaos.audit.data.purposes import purpose_of
 from chaos.audit.judging.routes import Observation, Request
-from chaos.audit.model import Service, Store
+from chaos.audit.model.layout import Service, Store
+from chaos.audit.model.purposes import purpose_of
 from chaos.audit.planning import gaps
 from chaos.audit.planning.series import RECREATE, Experiment
-from chaos.audit.playing.scheduler import Turns
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Persistence, Usage
 from reports.audit import render

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from chaos.audit.data.stores import greetings
+from chaos.audit.model.stores import greetings
 from loadgen.clients.base import GET_VERSION, HTTP_HEAD, PING
 
 LISTEN, ESTABLISHED = "0A", "01"

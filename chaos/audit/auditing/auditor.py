@@ -7,8 +7,10 @@ from collections.abc import Callable, Sequence
 
 from blackstart.errors import Interrupted
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.data import stores
+from chaos.audit.auditing.rehearsing import examine
+from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.data.store_discovery import connect
+from chaos.audit.discovery.alerting import add_grade
 from chaos.audit.judging.analysis import Analysis, Suspect, loss_id
 from chaos.audit.judging.findings import Findings, unsafe_settings
 from chaos.audit.judging.observations import (
@@ -20,13 +22,11 @@ from chaos.audit.judging.observations import (
     without_a_list,
 )
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Store
+from chaos.audit.model import stores
+from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S
 from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
-from chaos.audit.playing.alerting import add_grade
 from chaos.audit.playing.runner import Runner
-from chaos.audit.playing.scheduler import Turns
-from chaos.audit.rehearsals.examining import examine
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
 

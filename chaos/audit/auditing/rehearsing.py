@@ -7,13 +7,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
 from blackstart.errors import Deviation
+from chaos.audit.auditing import surge
 from chaos.audit.discovery.survey import Discovery
 from chaos.audit.judging.explanations import log_excerpt
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Layout, Service
+from chaos.audit.model.layout import Layout, Service
 from chaos.audit.planning.series import SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
 from chaos.audit.playing.runner import Runner
-from chaos.audit.rehearsals import surge
 from chaos.audit.rehearsals.upgrade import changed_services
 from reports.audit.result import Finding, Outcome, Untested
 from reports.checkers.application_writes import AFTER_THE_BACKUP, DOUBTS, fates_in_words

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from blackstart.errors import PlatformError
-from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.docker.sandbox import Sandbox
 from chaos.machines import state_dir
 from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import PROJECT, SERVICE

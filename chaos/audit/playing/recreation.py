@@ -11,15 +11,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from blackstart.errors import Deviation
-from chaos.audit.controls.restarts import Restarts
-from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.copy.startup import PATIENCE_S, DoesNotStart, Startup
 from chaos.audit.data.files import DATA, File, declared_places, written_files
 from chaos.audit.data.store_discovery import connect, has_mark, write_mark
-from chaos.audit.discovery.startup import PATIENCE_S, DoesNotStart, Startup
+from chaos.audit.docker.sandbox import Sandbox
 from chaos.audit.judging.routes import Observation
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load, await_pages, errors_at, pages_of
-from chaos.audit.model import Layout, Store
+from chaos.audit.model.layout import Layout, Store
+from chaos.audit.restarts import Restarts
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import NotRestarted
 from reports.phrases import counted, shortened

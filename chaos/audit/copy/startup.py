@@ -12,10 +12,10 @@ from functools import partial
 
 from blackstart.errors import Deviation
 from chaos.audit.copy.project import dependencies
-from chaos.audit.copy.sandbox import ISOLATED, START_S, PreStartFailed, Sandbox, address_of, each_container
-from chaos.audit.data import stores
-from chaos.audit.discovery import sockets
-from chaos.audit.model import Layout
+from chaos.audit.docker import sockets
+from chaos.audit.docker.sandbox import ISOLATED, START_S, PreStartFailed, Sandbox, address_of, each_container
+from chaos.audit.model import stores
+from chaos.audit.model.layout import Layout
 from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import Inspected
 from loadgen.clients import SHIPPED

@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 from chaos.alerts.servers import Servers, Unreadable
 from chaos.alerts.settings import Server
 from chaos.audit.copy.paging import PROMETHEUS
-from chaos.audit.copy.sandbox import Sandbox, address_of
+from chaos.audit.docker.sandbox import Sandbox, address_of
 from chaos.audit.judging.routes import Observation
-from chaos.audit.model import Layout, Monitoring, role_of
+from chaos.audit.model.layout import Layout, Monitoring, role_of
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import Experiment
 from chaos.engine.probes.asking import ProbeTarget

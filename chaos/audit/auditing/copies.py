@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blackstart.errors import Interrupted
-from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.auditing.auditor import Auditor
+from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.docker.sandbox import Sandbox
 from chaos.audit.planning.playbooks import duration_s
 from chaos.audit.planning.series import Experiment
-from chaos.audit.playing.auditor import Auditor
 from chaos.audit.playing.runner import Runner
-from chaos.audit.playing.scheduler import Turns
 from chaos.engine.stop import StopRequest, following, signals
 
 COPIES_MAX = 4

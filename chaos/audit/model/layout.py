@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from blackstart.nodes import CLIENT
-from chaos.audit.data.headcount import Headcount
-from chaos.audit.rehearsals.request import NONE, Rehearsals
+from chaos.audit.model.headcount import Headcount
+from chaos.audit.model.rehearsals import NONE, Rehearsals
 from loadgen.clients.base import Persistence
 from loadgen.journey.file import parse
 

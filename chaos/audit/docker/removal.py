@@ -1,6 +1,6 @@
 """Removes a private copy, from its id alone.
 
-The audit holds a lock in the copy's directory. A detached process, ``python -m chaos.audit.copy.removal ID``, waits for
+The audit holds a lock in the copy's directory. A detached process, ``python -m chaos.audit.docker.removal ID``, waits for
 that lock, which the kernel frees however the audit ends. What a reboot leaves is removed by the next audit.
 """
 
@@ -18,8 +18,8 @@ from typing import Any
 
 from blackstart._shared.locks import locked
 from blackstart.machine import MachineNode
-from chaos.audit.copy import firewall
 from chaos.audit.copy.document import IMAGE_LABEL, boot_mark
+from chaos.audit.docker import firewall
 from chaos.machines import registry, state_dir
 from chaos.machines.agent import processes
 from chaos.machines.agent.host import Host, for_agent

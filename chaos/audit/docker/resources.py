@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from chaos.audit.copy.sandbox import Sandbox, each_container
+from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.machines.docker.sharing import Inspected
 
 PERIOD_US = 100_000

@@ -9,11 +9,11 @@ from itertools import chain
 
 import docker.errors
 
-from chaos.audit.copy.sandbox import Sandbox, address_of, each_container
+from chaos.audit.copy.startup import POLL_S
 from chaos.audit.data.store_discovery import connect, message_of
-from chaos.audit.discovery.startup import POLL_S
+from chaos.audit.docker.sandbox import Sandbox, address_of, each_container
 from chaos.audit.load.requesting import await_load
-from chaos.audit.model import Layout, Place
+from chaos.audit.model.layout import Layout, Place
 from chaos.machines.agent.host import HostError
 from chaos.machines.docker.sharing import Inspected
 from loadgen.journey.verification import NotRestarted

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from blackstart.errors import Deviation
 from chaos.audit.judging.routes import ERRORS_MAX, Observation, Request, errors_of, slow_above_s
 from chaos.audit.load.requesting import errors_at
-from chaos.audit.model import SurgePlan
+from chaos.audit.model.layout import SurgePlan
 from chaos.audit.planning.series import SURGE_CONTROL, SURGE_EXPERIMENT
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals import capacity

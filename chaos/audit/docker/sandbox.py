@@ -22,13 +22,13 @@ import docker.errors
 
 from blackstart._shared.documents.units import format_size
 from blackstart.errors import Deviation, InputError, Interrupted, PlatformError
-from chaos.audit.copy import firewall, paging, policy, removal
+from chaos.audit.copy import paging, policy
 from chaos.audit.copy.document import PRE_START, Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1
 from chaos.audit.copy.release import Release, bind_sources
-from chaos.audit.copy.stopping import stop_or_kill
-from chaos.audit.data.stores import client_of, kind_by_image
-from chaos.audit.discovery import sockets
+from chaos.audit.docker import firewall, removal, sockets
+from chaos.audit.docker.stopping import stop_or_kill
+from chaos.audit.model.stores import client_of, kind_by_image
 from chaos.engine.stop import StopRequest
 from chaos.machines import state_dir
 from chaos.machines.agent.host import Host, HostError, for_agent

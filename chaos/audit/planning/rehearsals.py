@@ -6,7 +6,7 @@ import math
 from typing import Any
 
 from chaos.audit.judging.routes import ERRORS_MAX
-from chaos.audit.model import Layout, SurgePlan
+from chaos.audit.model.layout import Layout, SurgePlan
 from chaos.audit.planning.series import REHEARSALS, RESTORE_EXPERIMENT, SURGE_CONTROL, Experiment
 from reports.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
 

@@ -1,0 +1,1 @@
+"""Conducts a whole audit: which experiment is run on which copy, and how often."""

@@ -1,0 +1,1 @@
+"""What an audit knows of a project and of data stores. Pure."""

@@ -183,14 +183,15 @@ STEPS = {
             "audit-copies",
             14,
             slow(f"-n 3 {AUDIT}/test_private.py {AUDIT}/test_reboot.py {AUDIT}/test_from_outside.py"),
-            f"chaos/audit/{{copy,vm}} {AUDIT}/outsider.sh",
+            f"chaos/audit/{{copy,docker,vm}} {AUDIT}/outsider.sh",
         ),
-        Step("controls", 8, slow(f"-n 3 {AUDIT}/test_controls.py"), "chaos/audit/controls"),
+        Step("controls", 8, slow(f"-n 3 {AUDIT}/test_controls.py"), "chaos/audit/{controls,restarts.py}"),
         Step(
             "rehearsals",
             10,
             slow(f"-n 3 {AUDIT}/test_rehearsals.py", "slow and not alone"),
-            f"chaos/{{audit/rehearsals,playbook/rehearsals.py}} reports/rehearsals.py {AUDIT}/rehearsed",
+            f"chaos/audit/{{auditing/rehearsing.py,judging/rehearsals.py,rehearsals}} chaos/playbook/rehearsals.py "
+            f"reports/rehearsals.py {AUDIT}/rehearsed",
         ),
         Step(
             "journeys",
@@ -267,7 +268,7 @@ STEPS = {
             "overload",
             13,
             slow(f"{AUDIT}/test_rehearsals.py {AUDIT}/test_stores.py {PLAYBOOKS}", "alone"),
-            "chaos/audit/rehearsals/{capacity.py,surge.py} chaos/systems/surges.py playbooks/rising-load.yaml",
+            "chaos/audit/{auditing/surge.py,rehearsals/capacity.py} chaos/systems/surges.py playbooks/rising-load.yaml",
         ),
         Step(
             "drills",

@@ -116,8 +116,13 @@ class Excuse(Enum):
         "A longer fault that the route does not feel at all.",
     )
     RARE_ERRORS = (
-        "A tenth of a route's requests may fail after recovery, or while a cache is down.",
-        "The last request of a rarely called route.",
+        "A tenth of a route's requests may fail while a cache is down. After a fault, harm within the limits for a "
+        "finding is untested, unless it is gone when the experiment is played again.",
+        "More errors than that, or a median time of over five times the usual one.",
+    )
+    SLOW_CHECK = (
+        "On a busy host, a service may run into the timeout of its health check, since its requests are judged.",
+        "A check that fails, a quiet host, or a service that the load does not reach.",
     )
     SLOW_RECOVERY = (
         "What was still down after less than `--recovery` is no finding if another play recovers about as slowly.",

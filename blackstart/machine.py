@@ -57,6 +57,8 @@ class HealthCheck(NamedTuple):
     """When the latest check began; 0 if none has run."""
     delay_s: float
     """How long after the node's start the first result that counts may take."""
+    has_timed_out: bool = False
+    """Whether the trouble is only that the check took too long."""
 
 
 class Machine(ABC):

@@ -72,12 +72,8 @@ def routes_of(urls: list[str]) -> dict[str, str]:
     return routes
 
 
-def get(url: str, orders: Orders) -> str | None:
-    """Request a URL, without following redirects. Returns the error, if any."""
-    return reply_to(url, orders).error
-
-
 def reply_to(url: str, orders: Orders) -> Reply:
+    """Request a URL, without following redirects."""
     tls = tls_for(url, by_address=bool(orders.ports))
     try:
         with exchange(url, timeout_s=orders.timeout_s, connect=connect_for(orders), tls=tls) as response:

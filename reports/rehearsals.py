@@ -8,6 +8,10 @@ RESTORE_BACKUP, UPGRADE, SURGE = "restore-backup", "upgrade", "surge"
 """The kinds of action."""
 STOP = "stop"
 """With a service's name, as in ``stop:web``: the claim that it ends when it is told to."""
+WARNINGS = "warnings"
+"""Among the counts of a claim on steps: how many have succeeded, but printed an error."""
+VOLUME = "volume"
+"""With a service's name and a path, as in ``volume:web:/config``: the claim that a restore brings its files back."""
 
 
 class Wording(NamedTuple):
@@ -49,6 +53,11 @@ CLAIMS = {
         "the releases do not work side by side",
         "Let a release read a new format before a later one writes it.",
     ),
+    "upgrade:reconnect": Wording(
+        "Callers reconnect to a service that was replaced",
+        "a caller does not reconnect to a service that was replaced",
+        "Replace connections that have failed, and look the address up again for new ones.",
+    ),
     "upgrade:rollback": Wording(
         "The rollback starts, and takes writes",
         "the rollback does not work",
@@ -66,6 +75,12 @@ CLAIMS = {
         "Limit retries, bound the queue of waiting requests, and drop those whose clients have given up.",
     ),
 }
+PREREQUISITES = {
+    "restore:writes": ("restore:backup", "restore:steps", "restore:service"),
+    "upgrade:rollback": ("upgrade:new-release",),
+    "upgrade:writes": ("upgrade:new-release", "upgrade:rollback"),
+}
+"""By claim, those without which it cannot be judged."""
 UNCLEAN_STOP = "Handle the stop signal, or set 'init: true'. If being killed is intended, set 'stop_signal: SIGKILL'."
 
 
@@ -74,4 +89,6 @@ def wording_of(name: str) -> Wording | None:
     kind, _, service = name.partition(":")
     if kind == STOP and service:
         return Wording(f"{service} stops when it is told to", f"{service} is killed at its stop", UNCLEAN_STOP)
+    if kind == VOLUME and service:
+        return Wording(f"The restore brings back the files of {service}", "")
     return CLAIMS.get(name)

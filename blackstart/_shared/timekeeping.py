@@ -26,6 +26,8 @@ class Task(Protocol):
 
     def join(self, timeout: float | None = None) -> None: ...
 
+    def is_alive(self) -> bool: ...
+
 
 class Timekeeper:
     """The machine's clocks and threads. A subclass with a virtual clock overrides every method."""

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import chain
 
-import docker.errors
-
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import POLL_S
 from chaos.audit.data.store_discovery import connect, message_of
-from chaos.audit.docker.sandbox import Sandbox, address_of, each_container
 from chaos.audit.load.requesting import await_load
 from chaos.audit.model.layout import Layout, Place
 from chaos.machines.agent.host import HostError
-from chaos.machines.docker.sharing import Inspected
+from chaos.machines.errors import RuntimeFailed
+from chaos.systems.troubles import Cause, Trouble
 from loadgen.journey.verification import NotRestarted
+
+CHECK_S = 10.0
+"""For a health check that is run on demand, because Docker's latest result may be minutes old."""
 
 
 class Restarts:
@@ -44,15 +46,15 @@ class Restarts:
 
     def restart_recovered_callers(self) -> None:
         """The same after a fault. A service that has not come back would hardly do so now."""
-        if trouble := self._trouble(list(chain.from_iterable(self._layout.callers_and_caches))):
-            raise NotRestarted(trouble)
+        if troubles := self.troubles(list(chain.from_iterable(self._layout.callers_and_caches)), CHECK_S):
+            raise NotRestarted(_in_words(troubles))
         self.restart_callers()
 
     def restart(self, waves: Sequence[Sequence[str]]) -> None:
         """Stop some services, and start them wave by wave."""
         with self._stopped(waves):
             pass
-        if not self._trouble(self._layout.services):
+        if not self.troubles(self._layout.services, CHECK_S):
             await_load(self._sandbox, self._layout.traffic)
 
     def save(self, places: Sequence[Place]) -> None:
@@ -85,33 +87,53 @@ class Restarts:
 
     @contextmanager
     def _stopped(self, waves: Sequence[Sequence[str]]) -> Iterator[None]:
-        api = self._sandbox.api
         containers = [self._containers(wave) for wave in waves]
         try:
             for wave in reversed(containers):
                 self._sandbox.stop_containers(wave)
             yield
             for services, wave in zip(waves, containers, strict=True):
-                for _, container in wave:
-                    api.start(container["Id"])
-                self._await(services)
-        except (docker.errors.APIError, HostError) as error:
+                for container in wave:
+                    self._sandbox.start(container)
+                if troubles := self.troubles(services, self._patience_s, awaits_starts=True):
+                    raise NotRestarted(f"after a restart, {_in_words(troubles)}")
+        except (RuntimeFailed, HostError) as error:
             raise NotRestarted(message_of(error, self._sandbox)) from None
 
-    def _containers(self, services: Collection[str]) -> list[tuple[str, Inspected]]:
+    def _containers(self, services: Collection[str]) -> list[Container]:
         """The engine gives out the lowest free address, so in this order each is likely to get its own back."""
-        containers = [entry for entry in each_container(self._sandbox.containers()) if entry[0] in services]
-        return sorted(containers, key=lambda entry: [part.zfill(3) for part in address_of(entry[1]).split(".")])
+        containers = self._sandbox.containers_of(services)
+        return sorted(containers, key=lambda container: [part.zfill(3) for part in container.address.split(".")])
 
-    def _await(self, services: Collection[str]) -> None:
-        deadline = time.monotonic() + self._patience_s
-        while trouble := self._trouble(services):
-            if time.monotonic() > deadline:
-                raise NotRestarted(f"after a restart, {trouble}")
-            self._sandbox.sleep(POLL_S)
+    def troubles(
+        self, services: Collection[str], patience_s: float, *, awaits_starts: bool = False
+    ) -> dict[str, Trouble]:
+        """Wait until some services serve, and return why they do not. Unless it ``awaits_starts``, it does not wait
+        for one that is not running.
 
-    def _trouble(self, services: Collection[str]) -> str:
-        for name, container in self._containers(services):
-            if why := self._sandbox.why_not_serving(name, container, self._layout.services[name].port):
-                return f"{name} is down: {why}"
-        return ""
+        A health check that only takes too long is left to the requests that follow.
+        """
+        troubles: dict[str, Trouble] = {}
+        for _ in self._sandbox.attempts(patience_s, POLL_S):
+            troubles = troubles_of(self._sandbox, self._layout, services)
+            troubles = {
+                name: trouble for name, trouble in troubles.items() if trouble.cause is not Cause.CHECK_TIMES_OUT
+            }
+            has_ended = any(trouble.cause is Cause.NOT_RUNNING for trouble in troubles.values())
+            if not troubles or (has_ended and not awaits_starts):
+                break
+        return troubles
+
+
+def troubles_of(sandbox: Sandbox, layout: Layout, services: Collection[str]) -> dict[str, Trouble]:
+    """Why some services do not serve, as far as their latest health checks show it."""
+    troubles = {}
+    for container in sandbox.containers_of(services):
+        if trouble := sandbox.why_not_serving(container, layout.services[container.service].port):
+            troubles[container.service] = trouble
+    return troubles
+
+
+def _in_words(troubles: Mapping[str, Trouble]) -> str:
+    name, trouble = next(iter(troubles.items()))
+    return f"{name} is down: {trouble.text}"

@@ -19,7 +19,6 @@ from chaos.engine import records
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.drill.incident import IncidentWatch
 from chaos.engine.drill.restarts import RestartWatch
-from chaos.engine.host_sampler import host_sampled
 from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
@@ -133,12 +132,6 @@ class GameDay:
         except OSError as error:
             raise self._unwritable(error) from error
 
-    def _host_sampled(self) -> contextlib.AbstractContextManager[None]:
-        about = self.system.about
-        if about.kind == "simulated":
-            return contextlib.nullcontext()
-        return host_sampled(self.run.host, self.clock.now, about.cluster, about.unmarked)
-
     def _forward(self) -> None:
         """Run the phases from resolving the plan to the final steady-state check; may be cut short anywhere."""
         self._phase("resolve", self._resolve)
@@ -146,7 +139,7 @@ class GameDay:
             self._phase("preflight", self.system.look_before)
         self._phase("deploy", self.system.set_up)
         self._phase("warm-up", self._warm_up)
-        with self._host_sampled():
+        with self.system.host_sampled():
             self._phase("steady-before", self._steady_before)
             self._phase("method", self._method)
             self._phase("steady-after", self._steady_after)

@@ -10,13 +10,14 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from blackstart.system import System
 from chaos.actions import Planned
+from chaos.engine.host_sampler import Unmarked, host_sampled
 from reports.alerts.selector import is_of_canaries
 from reports.customers import is_of_customers
 from reports.rundir.events import Emit
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from blackstart.fault import Spec
     from blackstart.nodes import Disturbance, NodeRef
     from chaos.engine.corruption import CorruptionLedger
-    from chaos.engine.host_sampler import Unmarked
     from chaos.engine.probes.asking import ProbeTarget
     from chaos.engine.stop import StopRequest
     from chaos.engine.view import View
@@ -263,7 +263,7 @@ class JudgingProcedure(Procedure, Protocol):
     has_given_up: bool
     """Whether it has left the system in a state from which it will not recover."""
 
-    def join(self, emit: Emit, stop: StopRequest) -> None:
+    def join(self, records: RunRecords, stop: StopRequest) -> None:
         """Become a part of a game day."""
         ...
 
@@ -349,6 +349,12 @@ class InstrumentedSystem(System):
     @abstractmethod
     def warm_up(self) -> Parts:
         """Wait until the system is healthy and the load is ready to start."""
+
+    def host_sampled(self) -> AbstractContextManager[None]:
+        """Within the block, record who uses the processors of the controller's machine."""
+        if self.about.kind == "simulated":
+            return nullcontext()
+        return host_sampled(self.records.run.host, self.clock.now, self.about.cluster, self.about.unmarked)
 
     def live_checks(self) -> list[CheckResult]:
         """The results of checks that ran during the game day and cannot be repeated from the run directory."""

@@ -19,6 +19,7 @@ from reports.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
 ON_A_COPY = (RESTORE_BACKUP, UPGRADE)
 """The actions that destroy containers and data, and so are played only on a private copy."""
 STEPS_MAX = 20
+KEPT_MAX = 100
 
 
 class Step(Strict):
@@ -43,6 +44,11 @@ class BackupProcedure(Strict):
 
     backup: list[Step] = Field(min_length=1, max_length=STEPS_MAX, description="one step, or several")
     restore: list[Step] = Field(min_length=1, max_length=STEPS_MAX, description="the same, on empty volumes")
+    keep: list[Exact] = Field(
+        default=[],
+        max_length=KEPT_MAX,
+        description="files and directories in bind mounts that come back without the backup, besides what git tracks",
+    )
     expect: RestoreExpectations = RestoreExpectations()
 
     def services(self) -> set[str]:

@@ -18,9 +18,14 @@ _PATIENCE = "if the system only recovers slowly, raise report.after"
 def recovered(health: TargetHealth) -> CheckResult:
     """Check that every node is healthy at the end of the run, except those whose files a fault damaged."""
     result = partial(CheckResult, name=RECOVERED, looked_at=len(health.roles))
-    if missing := health.missing():
-        why = f"not healthy at the end: {'; '.join(missing)}"
-        return result(result="failed", findings=[{"what": what} for what in missing], found=len(missing), why=why)
+    findings = [
+        {"what": f"{name}: {trouble.text}", "node": name, "cause": trouble.cause.value, "trouble": trouble.text}
+        for name, trouble in health.unhealthy().items()
+    ]
+    findings += [{"what": what} for what in health.leaderless()]
+    if findings:
+        why = f"not healthy at the end: {'; '.join(finding['what'] for finding in findings)}"
+        return result(result="failed", findings=findings, found=len(findings), why=why)
     but = ""
     if down := ", ".join(name for name, trouble in health.trouble.items() if trouble):
         but = f", except {down}, whose files were damaged"

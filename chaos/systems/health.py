@@ -18,6 +18,7 @@ from chaos.engine.view import View, WatchedGroup
 from chaos.machines.docker.containers import Containers
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.file import TargetRole
+from chaos.systems.troubles import Cause, Trouble, trouble_in
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 
@@ -74,6 +75,8 @@ class TargetHealth:
         self.roles = {name: member.role for name, member in machine.nodes.items()}
         self.trouble = dict.fromkeys(self.roles, UNASKED)
         """Why each node is unhealthy; empty if it is healthy."""
+        self._causes = dict.fromkeys(self.roles, Cause.NOT_CHECKED)
+        """The kind of each node's latest trouble."""
         self.damaged: set[str] = set()
         """Nodes with injected file damage. They may correctly refuse to serve, so their recovery is not awaited."""
         self.on_unobservable: Callable[[str], object] = lambda why: None
@@ -126,10 +129,21 @@ class TargetHealth:
     def missing(self) -> list[str]:
         """The reasons why the system is unhealthy."""
         with self._lock:
-            found = [f"{name}: {why}" for name, why in self.trouble.items() if why and name not in self.damaged]
-            stale = [name for name, at in self._checked_wall_s.items() if at < self._required_wall_s]
-            found += [f"{name}: {STALE}" for name in stale if not self.trouble[name] and name not in self.damaged]
-            return found + [
+            return [f"{name}: {trouble.text}" for name, trouble in self.unhealthy().items()] + self.leaderless()
+
+    def unhealthy(self) -> dict[str, Trouble]:
+        """The nodes that should be healthy, and are not known to be."""
+        with self._lock:
+            troubles = {name: Trouble(self._causes[name], why) for name, why in self.trouble.items() if why}
+            for name, checked_wall_s in self._checked_wall_s.items():
+                if checked_wall_s < self._required_wall_s:
+                    troubles.setdefault(name, Trouble(Cause.NOT_CHECKED, STALE))
+            return {name: trouble for name, trouble in troubles.items() if name not in self.damaged}
+
+    def leaderless(self) -> list[str]:
+        """A reason for each role that should have a leader, and has none."""
+        with self._lock:
+            return [
                 f"{role} has no leader: no healthy node passes {question.in_full()}"
                 for role, question in self._leader_questions.items()
                 if question is not None and self._leader(role) is None
@@ -178,7 +192,7 @@ class TargetHealth:
             with self._lock:
                 self._ours.discard(name)
                 self._processes[name] = None
-                self._learn(name, None, UNASKED, leads=False)
+                self._learn(name, None, UNASKED, leads=False, cause=Cause.NOT_CHECKED)
 
     def _follow(self, name: str) -> None:
         self.poll(name)
@@ -188,14 +202,17 @@ class TargetHealth:
     def poll(self, name: str) -> None:
         """Run one node's health and leader checks once, and record the result."""
         health = self._machine.nodes[name].settings.get("health")
-        began = timekeeping.wall_s()
+        began, cause = timekeeping.wall_s(), Cause.CHECK_FAILS
         try:
             process, who = self._machine.process(name), probe_target(self._machine, name)
-            why = "" if process is not None else "it is not running"
-            if not why and health:
+            why = ""
+            if process is None:
+                cause, why = Cause.NOT_RUNNING, "it is not running"
+            elif health:
                 why = self._ask_health(name, process, Question.model_validate(health), who)
-            elif not why and (check := self._own_check(name)):
-                why, began = check.trouble, check.began_wall_s
+            elif check := self._own_check(name):
+                began = check.began_wall_s
+                cause, why = trouble_in(check) or (cause, why)
             if not why and self._system is not None:
                 with self._while_overdue(name, process, PLUG_IN_S, f"{no_answer(PLUG_IN_S)} (health())"):
                     why = _reason(self._system.health(name))
@@ -207,7 +224,7 @@ class TargetHealth:
             return
         except Exception as error:
             process, why, leads = None, f"it cannot be checked: {error}", False
-        self._learn(name, process, why, leads=leads, began_wall_s=began)
+        self._learn(name, process, why, leads=leads, began_wall_s=began, cause=cause)
 
     def _ask_health(self, name: str, process: Hashable, question: Question, who: ProbeTarget) -> str:
         asked = question.asks().replace(ADDRESS, who.address)
@@ -255,7 +272,16 @@ class TargetHealth:
                 self._instances_without_check[name] = instance
         return check
 
-    def _learn(self, name: str, process: Hashable | None, why: str, *, leads: bool, began_wall_s: float = 0.0) -> None:
+    def _learn(
+        self,
+        name: str,
+        process: Hashable | None,
+        why: str,
+        *,
+        leads: bool,
+        began_wall_s: float = 0.0,
+        cause: Cause = Cause.CHECK_FAILS,
+    ) -> None:
         with self._lock:
             if self._closing.is_set():
                 return
@@ -268,7 +294,7 @@ class TargetHealth:
             if bool(why) != bool(self.trouble[name]):
                 self._emit("node", node=name, state="down" if why else "up", detail=why or "healthy")
             has_returned = bool(self.trouble[name])
-            self.trouble[name] = why
+            self.trouble[name], self._causes[name] = why, cause
             before = self._leader(role := self.roles[name])
             if leads and name not in self._claims:
                 # A node that has just returned may not know yet that it was replaced.

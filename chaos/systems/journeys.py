@@ -6,7 +6,6 @@ import json
 import math
 import os
 import re
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
@@ -15,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 
+from blackstart._shared import timekeeping
 from blackstart._shared.documents.problems import suggest
 from blackstart.errors import Deviation, InputError, PlatformError
 from blackstart.machine import Machine, MachineNode
@@ -27,6 +27,7 @@ from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
+from chaos.systems.access import REAL, Launch
 from chaos.systems.file import OwnLoad
 from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad
 from loadgen.journey import driver, file
@@ -105,9 +106,10 @@ class JourneyLoad(CustomLoad):
         records: RunRecords,
         check: Callable[[], None],
         restart_callers: Callable[[], None] | None = None,
+        launch: Launch = REAL.launch,
     ) -> None:
         """``check`` raises if the run is to stop. Only a private copy has ``restart_callers``."""
-        super().__init__(own, cluster, prepared, records, promises=None)
+        super().__init__(own, cluster, prepared, records, promises=None, launch=launch)
         self._files = read_journeys(own, self._beside)
         self._awaits_proof = declares_writes(own, self._beside)
         self._known = Secrets()
@@ -175,7 +177,7 @@ class JourneyLoad(CustomLoad):
         self._orders = of_the_load
         while self._drivers[zone].poll() is None:
             check()
-            time.sleep(LOOK_S)
+            timekeeping.sleep(LOOK_S)
         result = self._directory / driver.PROVED
         if self._drivers.pop(zone).poll() != 0:
             raise PlatformError(f"the journey could not be tried: {self._said(zone)}")

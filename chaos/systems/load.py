@@ -13,8 +13,6 @@ import secrets
 import shutil
 import sys
 import tempfile
-import threading
-import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
@@ -23,6 +21,7 @@ from pathlib import Path
 import msgspec
 
 from blackstart import Node
+from blackstart._shared import timekeeping
 from blackstart.capabilities import Clients
 from blackstart.errors import InputError, PlatformError
 from blackstart.machine import Machine
@@ -39,12 +38,13 @@ from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
+from chaos.systems.access import REAL, Launch
 from chaos.systems.file import OwnLoad
 from chaos.systems.surges import curve_of
 from loadgen import urls
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.driver import FINAL_READS, SWEPT, final_reads
-from loadgen.fleet import Credentials, Driver, on_this_host
+from loadgen.fleet import Credentials, Driver
 from loadgen.profiles import profile_named
 from loadgen.recorder import ORDERS_VARIABLE, TABLE, Orders
 from loadgen.workloads.register import LISTS, mix_of
@@ -143,7 +143,9 @@ class CustomLoad:
         records: RunRecords,
         promises: Promises | None,
         password: str | None = None,
+        launch: Launch = REAL.launch,
     ) -> None:
+        self._launch_here = launch
         self.started = False
         self.leaders: Callable[[], Collection[str]] = tuple
         """The nodes that lead now."""
@@ -177,8 +179,8 @@ class CustomLoad:
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._drivers: dict[str, Driver] = {}
         self._given: dict[Path, Orders] = {}
-        self._stopping = threading.Event()
-        self._follower = threading.Thread(target=self._follow, name="load-statistics", daemon=True)
+        self._stopping = timekeeping.event()
+        self._follower: timekeeping.Task | None = None
 
     def _stage_code(self) -> None:
         """Gather the Python files that the zones need. The rest of the user's directory stays on this machine."""
@@ -194,12 +196,12 @@ class CustomLoad:
     def start(self) -> None:
         if self._own is not None:
             self._launch(self._command(self._own), self._orders.zones)
-            deadline = time.monotonic() + START_S
+            deadline = boot_s() + START_S
             while not all(self._orders_in(zone).statistics.exists() for zone in self._drivers):
-                if (why := self.died()) or time.monotonic() > deadline:
+                if (why := self.died()) or boot_s() > deadline:
                     raise PlatformError(why or f"the load did not begin within {START_S:g} s")
-                time.sleep(LOOK_S)
-            self._follower.start()
+                timekeeping.sleep(LOOK_S)
+            self._follower = timekeeping.start(self._follow, "load-statistics")
         self.started = True
 
     def _command(self, own: OwnLoad) -> list[str]:
@@ -238,7 +240,7 @@ class CustomLoad:
         env = {ORDERS_VARIABLE: str(path), **self._secrets()}
         if orders.zone and isinstance(self._cluster, Clients):
             return self._cluster.launch(az, argv, mounts=self._mounts, log=log.resolve(), env=env)
-        return on_this_host(az, argv, mounts=mounts, log=log, env=env)
+        return self._launch_here(argv, log, env)
 
     def _secrets(self) -> dict[str, str]:
         """The variables with what drivers need, but the orders must not hold."""
@@ -348,10 +350,10 @@ class CustomLoad:
         return form_of(promises) is not None and bool(losses_of(History.read(self._history), promises).findings)
 
     def _settle(self, check: Callable[[], None]) -> None:
-        settled = time.monotonic() + self._orders.settle_s
-        while time.monotonic() < settled:
+        settled = boot_s() + self._orders.settle_s
+        while boot_s() < settled:
             check()
-            time.sleep(LOOK_S)
+            timekeeping.sleep(LOOK_S)
 
     def _read_all(self, writer: str, limit_s: float, check: Callable[[], None]) -> Line:
         swept = self._run_sweep([*DRIVER, writer, str(limit_s)], limit_s, check)
@@ -367,17 +369,17 @@ class CustomLoad:
         return {**swept, "problems": problems}
 
     def _outwait(self, limit_s: float, check: Callable[[], None]) -> list[str]:
-        deadline = time.monotonic() + limit_s + 2 * self._orders.timeout_s + STOP_S
-        while any(it.poll() is None for it in self._drivers.values()) and time.monotonic() < deadline:
+        deadline = boot_s() + limit_s + 2 * self._orders.timeout_s + STOP_S
+        while any(it.poll() is None for it in self._drivers.values()) and boot_s() < deadline:
             check()
-            time.sleep(LOOK_S)
+            timekeeping.sleep(LOOK_S)
         failed = [zone for zone, driver in self._drivers.items() if driver.poll() != 0]
         self._kill()
         return [f"the load did not exit cleanly: {self._said(zone)}" for zone in failed]
 
     def _kill(self) -> None:
         self._stopping.set()
-        if self._follower.is_alive():
+        if self._follower is not None:
             self._follower.join(STOP_S)
         for driver in self._drivers.values():
             driver.kill()

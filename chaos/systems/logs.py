@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections import defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
+from blackstart._shared import timekeeping
 from blackstart._shared.credentials import redacted
 from blackstart.machine import Machine
 from reports.rundir.logs import TIMED
@@ -27,7 +27,7 @@ class NodeLogs:
     def __init__(self, machine: Machine, secrets: Collection[str]) -> None:
         self._machine = machine
         self._secrets = set(secrets)
-        self._began_wall_s = time.time()
+        self._began_wall_s = timekeeping.wall_s()
         self._collected: dict[str, dict[str, dict[str, None]]] = defaultdict(dict)
         """The timed lines of each node, by the instance that has printed them."""
 
@@ -35,7 +35,7 @@ class NodeLogs:
         """Read the logs as they grow, because that of a container or pod is deleted with it."""
         since_wall_s = self._began_wall_s
         while not closing.wait(COLLECT_EVERY_S):
-            now_wall_s = time.time()
+            now_wall_s = timekeeping.wall_s()
             with suppress(Exception):  # the health checks report an engine that does not answer
                 self.collect(since_wall_s)
                 since_wall_s = now_wall_s

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Callable
 
+from blackstart._shared import timekeeping
 from blackstart.machine import Machine
 from chaos.playbook.moments import Moment
 from chaos.systems.file import TargetFile
@@ -68,7 +68,7 @@ class Moments:
         return has_come
 
     def _log_line(self, pattern: re.Pattern[str]) -> Callable[[], bool]:
-        since_wall_s = time.time()
+        since_wall_s = timekeeping.wall_s()
 
         def matches() -> int:
             outputs = (self._machine.output(node, since_wall_s) for node in self._machine.nodes)

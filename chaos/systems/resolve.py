@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
@@ -23,9 +22,7 @@ from chaos.actions import OF_THE_PLATFORM, Planned
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
 from chaos.machines.record import TargetRecord
-from chaos.machines.registry import connect, release
 from chaos.nemesis.availability import clash
-from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.plan import RunPlan, to_guard
 from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
@@ -36,8 +33,8 @@ from chaos.playbook.model import parse_mode
 from chaos.playbook.questions import ADDRESS
 from chaos.playbook.rehearsals import ON_A_COPY, refuse_overlapping_surges
 from chaos.systems import file
+from chaos.systems.access import REAL, Access
 from chaos.systems.alerts import check_alerts
-from chaos.systems.discovery import discover
 from chaos.systems.health import groups_of
 from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.load import canary_zones, check_load
@@ -61,6 +58,7 @@ class ResolvedTargets(ExternalTarget):
 
     targets: file.TargetFile
     record: TargetRecord
+    access: Access = REAL
 
 
 @cache
@@ -78,11 +76,10 @@ def system_on(machine: Machine, targets: file.TargetFile) -> System | None:
     return system
 
 
-def find(path: Path, variables: Variables) -> ResolvedTargets:
+def find(path: Path, variables: Variables, access: Access = REAL) -> ResolvedTargets:
     """Read a target file and look its nodes up."""
     targets = file.load(path, variables)
-    record = discover(targets, path, f"bs{secrets.token_hex(3)}")
-    record = msgspec.structs.replace(record, digest=targets.digest())
+    record = msgspec.structs.replace(access.discover(targets, path), digest=targets.digest())
     own = targets.load
     return ResolvedTargets(
         targets.compose or path.stem,
@@ -106,6 +103,7 @@ def find(path: Path, variables: Variables) -> ResolvedTargets:
         ),
         targets,
         record,
+        access,
     )
 
 
@@ -129,11 +127,12 @@ def prepare_external(
     values: Sequence[str] = (),
     shared: bool = False,
     on_copy: bool = False,
+    access: Access = REAL,
 ) -> Prepared:
     """Load a playbook and plan its run against the external system that a target file describes."""
     variables = Variables(os.environ, settings(values))
     playbook, playbook_path = load(name, variables)
-    resolved = find(path, variables)
+    resolved = find(path, variables, access)
     if not shared:
         variables.refuse_unused(name_of(playbook_path))
     if problems := list(unjudgeable(playbook, resolved.targets)):
@@ -149,14 +148,13 @@ def prepare_external(
         playbook = playbook.model_copy(update={"load": playbook.load.model_copy(update=unset)})
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
     _refuse_impossible_rehearsals(prepared, resolved.targets.load, on_copy=on_copy)
-    machine = connect(resolved.record)
-    try:
+    with access.inspected(resolved.record) as machine:
         groups = resolved.fault_space.groups
-        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None)
+        refuse_impossible(
+            prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None, access=access
+        )
         unwatchable = check_alerts(playbook, resolved.targets, machine)
         alarm_zones = canary_zones(machine)
-    finally:
-        release(machine)
     promises = promises_of(resolved.targets, nodes)
     if resolved.targets.load is not None:
         check_load(resolved.targets.load, path.resolve().parent, playbook.load, nodes, promises)
@@ -230,13 +228,19 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
 
 
 def refuse_impossible(
-    plan: RunPlan, playbook: Playbook, machine: Machine, groups: Sequence[GroupView], *, running: bool = True
+    plan: RunPlan,
+    playbook: Playbook,
+    machine: Machine,
+    groups: Sequence[GroupView],
+    *,
+    running: bool = True,
+    access: Access = REAL,
 ) -> None:
     """Check the plan against the blast radius, and that each fault is supported on all its possible targets.
 
     Unless the system is ``running``, only capabilities are checked; the game day checks the nodes after set-up.
     """
-    check = Nemesis(machine).preflight if running else Nemesis(machine).supported
+    check = access.fault_check(machine, running=running)
     by_name, safety = {node.name: node for node in plan.nodes}, playbook.safety
     for number, action in enumerate(plan.actions):
         if why := clash(action, plan.actions[:number]):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import subprocess
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any
@@ -18,21 +17,17 @@ from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Targets
-from chaos.machines.claims import GAME_DAY
 from chaos.machines.docker import engine
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND
-from chaos.nemesis import reaper
-from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
-from chaos.nemesis.nemesis import Nemesis
 from chaos.planning.prepare import Prepared, alerts_of
 from chaos.systems.aftermath import recovered, still_failing
 from chaos.systems.alerts import servers_of
 from chaos.systems.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.journeys import JourneyLoad
 from chaos.systems.load import CustomLoad
-from chaos.systems.locks import occupied, refuse_taken
+from chaos.systems.locks import refuse_taken
 from chaos.systems.logs import NodeLogs
 from chaos.systems.moments import Moments
 from chaos.systems.plug_in import call
@@ -65,6 +60,7 @@ class ExternalSystem(InstrumentedSystem):
         assert isinstance(prepared.subject, ResolvedTargets)
         self.prepared, self.stop = prepared, stop
         self.targets, self.record = prepared.subject.targets, prepared.subject.record
+        self._access = prepared.subject.access
         refuse_taken(self.record)
         seen = history_checks(self.targets, prepared.topology_path.resolve().parent)
         seen = seen | {"leftovers"} if self.record.engine else seen
@@ -91,7 +87,7 @@ class ExternalSystem(InstrumentedSystem):
         self._before: tuple[Snapshot, list[str]] | None = None
 
     def set_up(self) -> None:
-        self.machine = self._closing.enter_context(occupied(self.record, GAME_DAY, self.records.run.path.name))
+        self.machine = self._closing.enter_context(self._access.occupied(self.record, self.records.run.path.name))
         self._plug_in = system_on(self.machine, self.targets)
         if self._plug_in is not None:
             self._closing.callback(self._call, "tear_down", self.stop.hurry.is_set)
@@ -121,20 +117,20 @@ class ExternalSystem(InstrumentedSystem):
         health = TargetHealth(machine, self.targets.roles, emit, self._plug_in)
         self._closing.callback(health.close)
         health.on_unobservable = partial(self.stop.request, "error")
-        health.under_fault = lambda: bool(Journal(self.record.directory).entries())
+        health.under_fault = partial(self._access.has_fault, self.record)
         health.start()
         self._await_health(health)
         self._health = health
         alerts = self._alerts()
-        self._closing.callback(self._dismiss, reaper.start(machine.id, self.record.directory))
-        faults = Nemesis(machine, self.prepared.playbook.safety.lease, health)
-        self._closing.callback(faults.close)
-        faults.hold(lambda text: emit("note", text=text))
+        lease_s = self.prepared.playbook.safety.lease
+        faults = self._closing.enter_context(
+            self._access.faults(self.record, machine, lease_s, health, lambda text: emit("note", text=text))
+        )
         load = self._load = self._new_load()
         self._closing.callback(load.close)
         load.leaders = health.leaders
         for rehearsal in self.rehearsals.values():
-            rehearsal.join(emit, self.stop)
+            rehearsal.join(self.records, self.stop)
             health.ending(self.nodes)
         plan = self.prepared.plan
         procedures = {SURGE: Surges(plan, self.prepared.playbook.load.rate, load.statistics, emit), **self.rehearsals}
@@ -149,6 +145,9 @@ class ExternalSystem(InstrumentedSystem):
             has_given_up=lambda: any(rehearsal.has_given_up for rehearsal in self.rehearsals.values()),
         )
 
+    def host_sampled(self) -> contextlib.AbstractContextManager[None]:
+        return self._access.host_sampled(self.records.run.host, self.clock.now, self.about)
+
     def _alerts(self) -> AlertWatch | None:
         servers = servers_of(self.targets, self.machine)
         if servers is None:
@@ -160,11 +159,13 @@ class ExternalSystem(InstrumentedSystem):
             raise Deviation(f"the alerts cannot be watched: {error}") from None
 
     def _new_load(self) -> CustomLoad:
-        own = self.targets.load
+        own, launch = self.targets.load, self._access.launch
         if own is None or not (own.journey or own.locustfile):
-            return CustomLoad(own, self.machine, self.prepared, self.records, self.about.promises, self._password)
+            return CustomLoad(
+                own, self.machine, self.prepared, self.records, self.about.promises, self._password, launch
+            )
         restart = self._restart_unwatched if self.restart_callers else None
-        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart)
+        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart, launch)
 
     def _restart_unwatched(self) -> None:
         """The recovery is judged as it is now, since a restart mends much."""
@@ -200,12 +201,6 @@ class ExternalSystem(InstrumentedSystem):
 
     def tear_down(self) -> None:
         self._closing.close()
-
-    def _dismiss(self, process: subprocess.Popen[bytes]) -> None:
-        """Stop the reaper, unless a fault is still active."""
-        if not Journal(self.record.directory).entries():
-            process.terminate()
-            process.wait(10.0)
 
     def live_checks(self) -> list[CheckResult]:
         """Check results for whether the system recovered, and whether any operation of the load succeeded."""

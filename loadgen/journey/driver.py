@@ -10,7 +10,7 @@ import itertools
 import json
 import os
 import sys
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
@@ -114,7 +114,7 @@ class JourneyDriver:
     def __init__(self, path: Path, secrets: Secrets, transport: Transport = SOCKETS) -> None:
         self.orders = read_orders(path)
         self.stopping = timekeeping.event()
-        self._path = path
+        self.path = path
         self._secrets = secrets
         self._transport = transport
         self._site = transport.site(partial(read_orders, path))
@@ -195,7 +195,7 @@ class JourneyDriver:
             if orders.signed_in and next(iter(orders.journeys)) in self._files:
                 lanes.append(self._signed_in_lane(value_log, requests, share * len(orders.signed_in)))
             if orders.urls:
-                lanes.append(urls.lane_of(self._path, requests, share * len(orders.urls), self._transport.reply_to))
+                lanes.append(urls.lane_of(self.path, requests, share * len(orders.urls), self._transport.reply_to))
             Loop(lanes, requests.began_s, self.stopping).run(requests.flush)
 
     def _step(
@@ -237,9 +237,15 @@ def _update(updater: Updater, due_s: float, skipped: int) -> None:
         updater.step()
 
 
-def main(mode: str, *arguments: str) -> None:
-    path = Path(os.environ[ORDERS_VARIABLE])
-    driver = JourneyDriver(path, msgspec.json.decode(os.environ[SECRETS_VARIABLE], type=Secrets))
+def driver_for(variables: Mapping[str, str], transport: Transport = SOCKETS) -> JourneyDriver:
+    """The driver that the variables of a process describe."""
+    secrets = msgspec.json.decode(variables[SECRETS_VARIABLE], type=Secrets)
+    return JourneyDriver(Path(variables[ORDERS_VARIABLE]), secrets, transport)
+
+
+def work(driver: JourneyDriver, mode: str, *arguments: str) -> None:
+    """Do what a command line says."""
+    path = driver.path
     if mode == "proof":
         proved = msgspec.json.encode(driver.prove(arguments))
         with open(path.with_name(PROVED), "wb", opener=partial(os.open, mode=0o600)) as file:
@@ -247,8 +253,14 @@ def main(mode: str, *arguments: str) -> None:
     elif mode == SWEEP:
         sweep(path, driver.visitor, float(arguments[0]))
     else:
-        stop_on_sigterm(driver.stopping)
         driver.load()
+
+
+def main(mode: str, *arguments: str) -> None:
+    driver = driver_for(os.environ)
+    if mode == "load":
+        stop_on_sigterm(driver.stopping)
+    work(driver, mode, *arguments)
 
 
 if __name__ == "__main__":

@@ -384,6 +384,13 @@ class Audit(msgspec.Struct, kw_only=True):
             self.untested = [it for it in self.untested if it.id != f"untested:{finding.id}"]
         self.findings = sorted([*self.findings, finding], key=_worst_first)
 
+    def leave_untested(self, gap: Untested) -> None:
+        """Add a gap once. It takes the place of one with its label that would not have kept the audit from passing."""
+        if gap.blocks:
+            self.untested = [other for other in self.untested if other.blocks or other.id != gap.id]
+        if gap not in self.untested:
+            self.untested.append(gap)
+
     def gaps(self) -> list[Untested]:
         return [it for it in self.untested if it.blocks and it.id not in self.accepted]
 

@@ -65,13 +65,13 @@ from __future__ import annotations
 
 import errno
 import os
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from blackstart._shared import timekeeping
 from reports.rundir.clock import boot_ns
 
 Event = dict[str, Any]
@@ -91,7 +91,7 @@ def times_of(start_boot_s: float, boot_s: float | None = None, wall_s: float | N
     """The three times with which an event begins. By default it happens now."""
     now = boot_ns() / 1e9
     boot = now if boot_s is None else boot_s
-    wall = time.time() - (now - boot) if wall_s is None else wall_s
+    wall = timekeeping.wall_s() - (now - boot) if wall_s is None else wall_s
     return {"t": round(boot - start_boot_s, 6), "boot": round(boot, 6), "wall": round(wall, 6)}
 
 

@@ -14,7 +14,7 @@ from tests.helpers.places import ROOT
 ALL = [step for steps in STEPS.values() for step in steps]
 FEATURES = {
     "chaos/audit/rehearsals/upgrade.py": "rehearsals",
-    "chaos/audit/rehearsals/surge.py": "overload",
+    "chaos/audit/auditing/surge.py": "overload",
     "chaos/audit/controls/planting.py": "controls",
     "chaos/engine/drill/incident.py": "drills",
     "chaos/kubernetes/pods.py": "pods",

@@ -2,26 +2,28 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 
 from blackstart.errors import Interrupted
-from blackstart.excuses import Excuse, Excused
+from blackstart.excuses import Excused
 from chaos.audit.auditing.rehearsing import examine
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.data.store_discovery import connect
-from chaos.audit.discovery.alerting import add_grade
-from chaos.audit.judging.analysis import Analysis, Suspect, loss_id
+from chaos.audit.judging import excuses
+from chaos.audit.judging.alerts import add_grade
+from chaos.audit.judging.analysis import Analysis
+from chaos.audit.judging.excuses import Effect
 from chaos.audit.judging.findings import Findings, unsafe_settings
-from chaos.audit.judging.observations import (
-    FACTS,
+from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.records import (
     Record,
     aimed_at_commits,
+    needs_replay_for_doubt,
     records_of,
     unchecked_writes,
     without_a_list,
 )
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.suspects import Suspect, loss_id
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S
@@ -29,16 +31,13 @@ from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EX
 from chaos.audit.playing.runner import Runner
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
+from reports.rundir.clock import boot_s
 
 SHORT_WAIT_S = 10.0
 CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
 """For data of which it is not known how it is synced."""
-TIMED = ("overload", "late")
-"""The kinds of finding that a neighbour can cause even if it leaves some processor time."""
-OF_DATA = ("loss", "duplicate", "corrupt", "ephemeral")
-"""The kinds that no neighbour excuses."""
 
 
 class Auditor:
@@ -79,7 +78,7 @@ class Auditor:
         if experiment in REHEARSALS:
             self._examine_rehearsal(experiment)
             return
-        began = time.monotonic()
+        began = boot_s()
         self._alone = False
         plays = self._play(experiment, self._first_wait_s(experiment))
         try:
@@ -91,10 +90,7 @@ class Auditor:
             ):
                 self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
                 plays += self._play(aimed_at_commits(plays[-1]), self._first_wait_s(experiment))
-            while self._turns.has_time() and (unsettled := self._unsettled(plays)):
-                ids = listed([record.best.suspect.id for record in unsettled])
-                self._runner.sandbox.say(f"playing {experiment.name} again, to confirm {ids}")
-                plays += self._replay(plays, [record.best.suspect for record in unsettled])
+            self._settle_suspects_and_doubts(plays)
             if self._may_show_more(plays) and (why := unchecked_writes(plays)):
                 self._runner.sandbox.say(f"playing {experiment.name} again: {why}")
                 self._damaged = True  # as after a limit on logins
@@ -104,9 +100,22 @@ class Auditor:
                 outcome, new = self._findings.settle(plays)
         if any(suspect.kind == "loss" for play in plays for suspect in play.suspects):
             self._explain_loss(experiment)
-        outcome.seconds = round(time.monotonic() - began, 1)
+        outcome.seconds = round(boot_s() - began, 1)
         for finding in new:
             self._found(finding)
+
+    def _settle_suspects_and_doubts(self, plays: list[Analysis]) -> None:
+        """Add further plays, as long as one can confirm or clear a suspect, or show that the project recovers."""
+        name = plays[0].experiment.name
+        while self._turns.has_time():
+            if suspects := [record.best.suspect for record in self._unsettled(plays)]:
+                self._runner.sandbox.say(f"playing {name} again, to confirm {listed([one.id for one in suspects])}")
+                plays += self._replay(plays, suspects)
+            elif (doubt := plays[-1].doubt) and needs_replay_for_doubt(plays) and self._may_show_more(plays):
+                self._runner.sandbox.say(f"playing {name} again: {doubt.why}")
+                plays += self._play(plays[-1].experiment, self._full_wait_s(plays[-1].experiment))
+            else:
+                return
 
     def _examine_alerts(self, experiment: Experiment) -> None:
         """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
@@ -122,7 +131,7 @@ class Auditor:
 
     def _examine_rehearsal(self, experiment: Experiment) -> None:
         """A surge has the machine to itself, since other copies would change what this one sustains."""
-        began = time.monotonic()
+        began = boot_s()
         if experiment != UPGRADE_EXPERIMENT:  # which starts the copy afresh by itself
             self.repair(experiment)
         with self._turns.take(alone=experiment == SURGE_EXPERIMENT):
@@ -130,9 +139,10 @@ class Auditor:
         self._damaged = True
         with self._turns.result:
             if examination.outcome is not None:
-                examination.outcome.seconds = round(time.monotonic() - began, 1)
+                examination.outcome.seconds = round(boot_s() - began, 1)
                 self._result.experiments.append(examination.outcome)
-            self._result.untested += examination.gaps
+            for gap in examination.gaps:
+                self._result.leave_untested(gap)
             for finding in examination.findings:
                 self._result.add(finding)
         for finding in examination.findings:
@@ -183,7 +193,7 @@ class Auditor:
         """A store may sync ten times a second, which is sooner than most applications answer. So it gets a slow disk,
         where the host can make one."""
         if experiment.is_test_of_journeys(self._layout) and self._layout.store_of(experiment.service) is not None:
-            plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s, AFTER_S)
+            plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s)
             if not plays[-1].trouble:
                 return plays
             self._runner.sandbox.say(f"playing {experiment.name} without a slow disk: {plays[-1].trouble}")
@@ -220,12 +230,12 @@ class Auditor:
     def _analyse(self, experiment: Experiment, seen: Observation) -> Analysis:
         return Analysis(experiment, self._layout, seen, self._runner.timeout_s, self._full_wait_s(experiment))
 
-    def _play(self, experiment: Experiment, recovery_s: float, after_s: float = AFTER_S) -> list[Analysis]:
+    def _play(self, experiment: Experiment, recovery_s: float) -> list[Analysis]:
         """Play on a copy that works; if that proves nothing, once more, and then on a new one. Returns what counts."""
         excused: list[Excused] = []
         for attempt in range(3):
             follows_writes = self._unverified
-            *earlier, analysis = self._play_undisturbed(experiment, recovery_s, after_s)
+            *earlier, analysis = self._play_undisturbed(experiment, recovery_s)
             excused += analysis.excused
             if not analysis.trouble:
                 break
@@ -241,42 +251,40 @@ class Auditor:
         analysis.excused = excused
         return [*earlier, analysis]
 
-    def _play_undisturbed(self, experiment: Experiment, recovery_s: float, after_s: float) -> list[Analysis]:
+    def _play_undisturbed(self, experiment: Experiment, recovery_s: float) -> list[Analysis]:
         """Play once; and if the other copies may have caused what that shows, once more without them."""
-        analysis = self._play_once(experiment, recovery_s, after_s)
+        analysis = self._play_once(experiment, recovery_s)
         if self._alone or not self._turns.are_shared:
             return [analysis]
-        if analysis.trouble:
-            self._alone = analysis.seen.crowded
+        if analysis.trouble or (analysis.doubt and not analysis.suspects):
+            self._alone = analysis.seen.host.crowded
             return [analysis]
         suspects = [record.best.suspect for record in self._new_suspects([analysis])]
-        kinds = {suspect.kind for suspect in suspects}
-        is_fact = analysis.seen.is_final or not kinds.isdisjoint(OF_DATA)
-        may_be_a_neighbours = analysis.seen.crowded or not kinds.isdisjoint(TIMED)
-        if not kinds or is_fact or not may_be_a_neighbours:
+        if not excuses.may_be_a_neighbours(suspects, analysis.seen):
             return [analysis]
         if not self._turns.has_time():
             analysis.trouble = f"--budget has ended before it could be played without other copies. {suspects[0].what}"
             return [analysis]
         self._alone = True
         self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
-        again = self._play_once(experiment, recovery_s, after_s)
+        again = self._play_once(experiment, recovery_s)
         repeated = {suspect.id for suspect in again.suspects}
         if all(suspect.id in repeated for suspect in suspects):
             return [analysis, again]
         for suspect in suspects:
             if suspect.id in repeated:
                 continue
-            again.excused.append(Excuse.SIDE_BY_SIDE.of(suspect.what))
-            if suspect.kind in FACTS and suspect.conclusive:
+            ruling = excuses.ruling_on_absence_when_alone(suspect)
+            again.excused += ruling.record(suspect.what)
+            if ruling.effect is Effect.LEAVES_OPEN:
                 why = f"seen only beside other copies, which kept the processors busy: {suspect.what}"
                 again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
         return [again]
 
-    def _play_once(self, experiment: Experiment, recovery_s: float, after_s: float) -> Analysis:
+    def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
         self.repair(experiment)
         with self._turns.take(alone=self._alone):
-            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, after_s))
+            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s))
         if analysis.suspects:
             self._runner.add_log_files(analysis.seen)
         self._damaged = analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy)
@@ -291,10 +299,7 @@ class Auditor:
             experiment = experiment._replace(longer_s=experiment.longer_s + self._runner.timeout_s)
         if not any(suspect.lasting for suspect in suspects):
             return self._play(experiment, self._first_wait_s(experiment))
-        wait_s = self._full_wait_s(experiment)
-        # The playbook's probes see all routes together, and may end the wait although one is unwell.
-        unnoticed = any(suspect.kind in ("recovery", "overload") for suspect in suspects)
-        return self._play(experiment, wait_s, wait_s if unnoticed else AFTER_S)
+        return self._play(experiment, self._full_wait_s(experiment))
 
     def _explain_loss(self, experiment: Experiment) -> None:
         """Add the store's unsafe settings to its finding, and if a client can show it, what the safe ones change."""
@@ -336,7 +341,7 @@ class Auditor:
         """Replace the copy by one whose store syncs every write. Returns whether that worked."""
         sandbox = self._runner.sandbox
         container = sandbox.containers()[name][0]
-        command = stores.safe_command(store.kind, container["Config"]["Cmd"] or [])
+        command = stores.safe_command(store.kind, container.command)
         self._runner.restart({name: command} if command else {})
         if connect(sandbox, name, store).persistence().unsafe:
             connect(sandbox, name, store).sync_every_write()

@@ -5,20 +5,22 @@ from __future__ import annotations
 import math
 import re
 import threading
-import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Interrupted
 from chaos.audit.auditing.auditor import Auditor
 from chaos.audit.auditing.scheduler import Turns
-from chaos.audit.docker.sandbox import Sandbox
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.planning.playbooks import duration_s
 from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.runner import Runner
 from chaos.engine.stop import StopRequest, following, signals
+from reports.rundir.clock import boot_s
 
 COPIES_MAX = 4
 EXPERIMENTS_A_COPY = 3
@@ -56,7 +58,7 @@ class Queue:
         self._estimate_s = estimate_s
         self.deadline = deadline
         self._lock = threading.Lock()
-        self._began = time.monotonic()
+        self._began = boot_s()
         self._taken_s: list[float] = []
         """The estimates of those that have begun."""
 
@@ -71,11 +73,11 @@ class Queue:
         left = list(self.left)
         if len(left) in (0, self.total):
             return bool(left)
-        return time.monotonic() + self._estimate_s(left[0]) <= self.deadline
+        return boot_s() + self._estimate_s(left[0]) <= self.deadline
 
     def left_s(self, copies: int) -> float:
         """About how long the rest takes, at the pace so far: replays and slow starts are in no estimate."""
-        now = time.monotonic()
+        now = boot_s()
         estimated_s = sum(map(self._estimate_s, list(self.left)))
         earlier_s = sum(self._taken_s[:-1])
         pace = max(1 / copies, (now - self._began) / earlier_s if earlier_s else 0.0)
@@ -109,14 +111,12 @@ class Copies:
     def play(self, copies: int) -> None:
         """Play the queue. Raises the first error of any copy, after all have ended."""
         self._turns.are_shared = copies > 1
-        threads = [threading.Thread(target=self._guarded, args=(self._on_first,), name="copy-1")]
-        for number in range(2, copies + 1):
-            threads.append(threading.Thread(target=self._guarded, args=(self._on_another,), name=f"copy-{number}"))
         with signals(self._stop, at_once=True):
-            for thread in threads:
-                thread.start()
+            threads = [timekeeping.start(partial(self._guarded, self._on_first), "copy-1")]
+            for number in range(2, copies + 1):
+                threads.append(timekeeping.start(partial(self._guarded, self._on_another), f"copy-{number}"))
             while any(thread.is_alive() for thread in threads):
-                time.sleep(LOOK_S)
+                timekeeping.sleep(LOOK_S)
                 if not self.queue.has_work():
                     for stop in list(self._starting):
                         stop.request("aborted", "it is not needed any more")

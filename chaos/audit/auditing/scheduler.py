@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import math
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+from blackstart._shared import timekeeping
+from reports.rundir.clock import boot_s
 
 
 class Turns:
@@ -21,13 +23,13 @@ class Turns:
         """Whether there are other copies at all."""
         self.result = threading.RLock()
         """Held while the audit's result is read or changed."""
-        self._changed = threading.Condition()
+        self._changed = timekeeping.condition()
         self._playing = 0
         self._wanting_quiet = 0
 
     def has_time(self) -> bool:
         """Whether the user's budget allows another play."""
-        return time.monotonic() < self._deadline
+        return boot_s() < self._deadline
 
     @contextmanager
     def take(self, *, alone: bool = False) -> Iterator[None]:

@@ -2,34 +2,36 @@
 
 It is held at 60 % of its capacity, and gets three times its capacity for five seconds. Our load neither slows down nor
 retries, so only the system's own retries and queues can keep it overloaded. A queue that drains slowly is no finding:
-it gets four times as long as it should take. Nor is a system that would have failed anyway, which the control shows:
-the same load for as long, without the surge.
+it gets four times as long as it should take. Two controls guard the result. A surge that has harmed no request has not
+overloaded anything. And a system that fails under the same load for as long, without the surge, would have anyway.
 """
 
 from __future__ import annotations
 
-import math
-import time
-from collections.abc import Sequence
-from itertools import chain
-from statistics import median, mode
 from typing import NamedTuple
 
 from blackstart.errors import Deviation
-from chaos.audit.judging.routes import ERRORS_MAX, Observation, Request, errors_of, slow_above_s
+from blackstart.excuses import Excused
+from chaos.audit.judging import excuses
+from chaos.audit.judging.analysis import ending_of
+from chaos.audit.judging.ending import Ending, Symptom
+from chaos.audit.judging.observation import Host, Observation
 from chaos.audit.load.requesting import errors_at
 from chaos.audit.model.layout import SurgePlan
+from chaos.audit.planning.rehearsals import BEFORE_SURGE_S
 from chaos.audit.planning.series import SURGE_CONTROL, SURGE_EXPERIMENT
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals import capacity
+from loadgen.urls import RATE_MAX, routes_of
+from reports.harm.baseline import between
 from reports.phrases import listed, span
+from reports.rundir.clock import boot_s
 
 HELD, PEAK, SURGE_S = 0.6, 3.0, 5.0
 DRAIN_S = (PEAK - 1) * SURGE_S / (1 - HELD)
 """How long a plain queue takes to work the surge off."""
 WAIT_S = 4 * DRAIN_S
-TAIL_S = 20.0
-UNLOADED_S = 300.0
+UNLOADED_S = 120.0
 POLL_S = 2.0
 
 
@@ -40,6 +42,7 @@ class Result(NamedTuple):
     what: str
     """What was seen, as a sentence."""
     recovery_s: float | None
+    excused: tuple[Excused, ...] = ()
 
 
 def play(runner: Runner) -> Result:
@@ -48,24 +51,40 @@ def play(runner: Runner) -> Result:
     if not layout.traffic.urls:
         raise Deviation("the load has no route to GET; give one with --url")
     measured = capacity.measure(sandbox, layout.traffic)
-    plan = SurgePlan(HELD * measured.rate, PEAK * measured.rate, SURGE_S, slow_above_s(2 * measured.latency_s))
+    plan, seen, ending = _overload(runner, measured)
     setting = _in_words(measured, plan)
-    sandbox.say(setting)
-    seen = _observed(runner.play(SURGE_EXPERIMENT._replace(surge=plan), WAIT_S, 2 * SURGE_S))
-    if _is_well(_last(seen, SURGE_S), plan):
-        recovery_s = _recovery_s(seen, plan)
-        return Result(seen, f"{setting} It recovered {span(recovery_s)} after the surge.", recovery_s)
-    tail = _last(seen, TAIL_S)
-    errors = errors_of(tail)
-    if 2 * len(errors) <= len(tail):
-        raise Deviation(f"{seen.waited_s:.0f} s after the surge, it was neither well nor down")
-    if seen.busy_host and seen.crowded:
-        raise Deviation("it did not recover, but other work kept the host's processors busy")
-    without_load = _await_recovery_without_load(runner)
+    diagnosis = excuses.diagnose_surge(ending.symptoms(), seen.host, layout.reached())
+    if diagnosis.has_recovered:
+        recovery_s = ending.recovery_s()
+        excused = [record for symptom, ruling in diagnosis.passing for record in ruling.record(symptom.clause)]
+        return Result(seen, f"{setting} It recovered {span(recovery_s)} after the surge.", recovery_s, tuple(excused))
+    after = f"{seen.waited_s:.0f} s after the surge"
+    if diagnosis.open is not None:
+        symptom, ruling = diagnosis.open
+        advice = ruling.advice if ruling == excuses.BUSY_HOST else "that is neither a recovery nor an outage"
+        raise Deviation(f"{after}, {symptom.clause}{symptom.detail}; {advice}")
+    symptom = diagnosis.counting[0]
+    without_load = _await_recovery_without_load(runner, symptom)
     _require_control(runner, measured, plan._replace(seconds=seen.ended_s - seen.injected_s))
-    failing = f"{len(errors) / len(tail):.0%} of the requests still fail ({mode(errors)})"
-    what = f"{seen.waited_s:.0f} s after the surge, {failing}. {without_load}, and the same load without a surge holds."
+    what = f"{after}, {symptom.clause}{symptom.detail}. {without_load}The same load without a surge holds."
     return Result(seen, f"{setting} {what}", None)
+
+
+def _overload(runner: Runner, measured: capacity.Capacity) -> tuple[SurgePlan, Observation, Ending]:
+    """Play surges, each twice as high as the last, until one does harm. Raises :class:`Deviation` if none does."""
+    plan = SurgePlan(HELD * measured.rate, PEAK * measured.rate, SURGE_S)
+    while True:
+        runner.sandbox.say(_in_words(measured, plan))
+        experiment = SURGE_EXPERIMENT._replace(surge=plan)
+        seen = _observed(runner.play(experiment, WAIT_S, 2 * SURGE_S))
+        ending = ending_of(experiment, runner.layout, seen)
+        assert ending.baselines is not None
+        if ending.symptoms() or ending.baselines.harmed(between(seen.requests, seen.injected_s, seen.healing_s)):
+            return plan, seen, ending
+        if plan.peak >= RATE_MAX:
+            unharmed = f"even {plan.peak:.0f} requests a second made none slow or fail, so nothing was overloaded"
+            raise Deviation(f"{unharmed}; give a --url that takes more work")
+        plan = plan._replace(peak=min(RATE_MAX, 2 * plan.peak))
 
 
 def _in_words(measured: capacity.Capacity, plan: SurgePlan) -> str:
@@ -80,43 +99,28 @@ def _observed(seen: Observation) -> Observation:
     return seen
 
 
-def _requests(seen: Observation) -> list[Request]:
-    return sorted(chain.from_iterable(seen.requests.values()))
-
-
-def _last(seen: Observation, seconds: float) -> list[Request]:
-    return [request for request in _requests(seen) if seen.ended_s - seconds <= request.sent_s < seen.ended_s]
-
-
-def _is_well(requests: Sequence[Request], plan: SurgePlan) -> bool:
-    if not requests or len(errors_of(requests)) > ERRORS_MAX * len(requests):
-        return False
-    return median(request.took_s for request in requests) <= plan.slow_s
-
-
-def _recovery_s(seen: Observation, plan: SurgePlan) -> float:
-    """From the end of the surge to that of the last second whose requests were not well."""
-    by_second: dict[int, list[Request]] = {}
-    for request in _requests(seen):
-        if request.sent_s >= seen.healing_s:
-            by_second.setdefault(math.floor(request.sent_s - seen.healing_s), []).append(request)
-    return float(max((second + 1 for second, sent in by_second.items() if not _is_well(sent, plan)), default=0))
-
-
-def _await_recovery_without_load(runner: Runner) -> str:
-    sandbox, traffic, began = runner.sandbox, runner.layout.traffic, time.monotonic()
-    while errors_at(sandbox, traffic, traffic.urls[:1]):
-        if time.monotonic() > began + UNLOADED_S:
-            return f"It is still down after {span(UNLOADED_S)} without any load"
+def _await_recovery_without_load(runner: Runner, symptom: Symptom) -> str:
+    """A sentence on whether failing routes then work again; empty if the symptom is that of a service."""
+    sandbox, traffic, began_s = runner.sandbox, runner.layout.traffic, boot_s()
+    failing = [url for route, url in routes_of(list(traffic.urls)).items() if route in symptom.affected]
+    if not failing:
+        return ""
+    for _ in sandbox.attempts(UNLOADED_S, POLL_S):
+        if not errors_at(sandbox, traffic, failing[:1]):
+            return f"It recovers {span(boot_s() - began_s)} after the load is taken away. "
         sandbox.say("waiting for the copy to recover without the load")
-        sandbox.sleep(POLL_S)
-    return f"It recovers {span(time.monotonic() - began)} after the load is taken away"
+    return f"It is still down after {span(UNLOADED_S)} without any load. "
 
 
 def _require_control(runner: Runner, measured: capacity.Capacity, plan: SurgePlan) -> None:
     runner.sandbox.say(f"playing the control on a new copy: the same load for {span(plan.seconds)}, without a surge")
     runner.restart()
     capacity.limit(runner.sandbox, measured.quotas)
-    control = _observed(runner.play(SURGE_CONTROL._replace(surge=plan), 0.0, plan.seconds))
-    if not _is_well(_last(control, TAIL_S), plan):
+    experiment = SURGE_CONTROL._replace(surge=plan)
+    control = _observed(runner.play(experiment, 0.0, plan.seconds))
+    # It is judged as if a surge had come at the usual time.
+    first_s = min((requests[0].sent_s for requests in control.requests.values()), default=0.0)
+    control.injected_s = control.healing_s = first_s + BEFORE_SURGE_S
+    symptoms = ending_of(experiment, runner.layout, control).symptoms()
+    if excuses.diagnose(symptoms, Host(), ()).counting:
         raise Deviation(f"the copy does not sustain {plan.held:.0f} requests a second even without a surge")

@@ -2,6 +2,6 @@
 
 Nobody can foresee what stands between a write and its read. So ``planting`` makes each volume of the private copy lose
 data, and sees whether the journeys notice: the positive control. Before that, ``baseline`` judges everything without a
-fault: the negative control. ``scope`` says which volumes and services are concerned, ``restarts`` does the work on the
-containers, and ``coverage`` turns the results into gaps.
+fault: the negative control. ``scope`` says which volumes and services are concerned, and
+``coverage`` turns the results into gaps.
 """

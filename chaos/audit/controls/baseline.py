@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from blackstart.errors import Deviation, ExitCode
-from chaos.audit.judging.analysis import journey_suspects
 from chaos.audit.judging.explanations import REMEDIES_WITHOUT_FAULT
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.suspects import journey_suspects
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner

@@ -42,7 +42,7 @@ def _of_volume(place: Place, control: Control, controls: Sequence[Control], layo
     store = layout.store_of(name)
     if store is not None and store.is_queue and layout.has_client(name):
         why = f"{name} is a queue, so its losses are counted with the audit's own writes"
-        return gap._replace(why=why, excuse=Excuse.DRAINED_QUEUE.of(why))
+        return gap._replace(fact=why, excuse=Excuse.DRAINED_QUEUE.of(why))
     return gap
 
 

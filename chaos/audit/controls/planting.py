@@ -6,7 +6,6 @@ as after a fault. A journey has noticed if it finds the earlier writes, and miss
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -46,7 +45,7 @@ def plant_losses(runner: Runner, groups: Sequence[Sequence[Place]]) -> list[Cont
     controls = []
     for places in groups:
         runner.sandbox.say(f"making {volumes_in_words(places)} lose data, to see whether the journeys notice")
-        began_s = time.monotonic()
+        began_s = boot_s()
         control = Control(volumes=list(places))
         try:
             _Planting(runner, control).play()
@@ -55,7 +54,7 @@ def plant_losses(runner: Runner, groups: Sequence[Sequence[Place]]) -> list[Cont
         if control.missing or control.trouble or places is groups[-1]:
             runner.sandbox.say("starting the copy afresh")
             runner.restart()
-        control.seconds = round(time.monotonic() - began_s, 1)
+        control.seconds = round(boot_s() - began_s, 1)
         controls.append(control)
     return controls
 
@@ -96,11 +95,11 @@ class _Planting:
         """The load replaces the value after its first read, so no restart of the caches would come in time."""
         control, source = self._control, trial.terms.source
         shown = Shown.NOTHING
-        give_up_s = boot_s() + PATIENCE_S
-        while shown is Shown.NOTHING and boot_s() < give_up_s:
-            self._runner.sandbox.sleep(RETRY_S)
+        for _ in self._runner.sandbox.attempts(PATIENCE_S, RETRY_S):
             with suppress(Failed):
                 shown = read_item(trial.visitor, latest, ())
+            if shown is not Shown.NOTHING:
+                break
         if shown is Shown.NOTHING:
             control.trouble = f"{source} could not read its earlier value either, as when its login fails"
         elif shown is Shown.OLDER:

@@ -243,6 +243,11 @@ def dependencies(service: Service) -> dict[str, str]:
     return conditions
 
 
+def declared_links(project: Project) -> list[tuple[str, str]]:
+    """Each service with one that it depends on."""
+    return [(name, other) for name, service in project.services.items() for other in service.get("depends_on", ())]
+
+
 def replicas(service: Service) -> int:
     if "scale" in service:
         return int(service["scale"])

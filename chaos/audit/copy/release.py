@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -21,14 +23,14 @@ class Release(NamedTuple):
     copy: Copy
     storage: Storage
     images: Mapping[str, str]
-    """The id of each service's image."""
+    """The :func:`content_of` each service's image."""
 
     @classmethod
     def of(cls, copy: Copy, images: Mapping[str, Inspected], files: Path, beside: Storage | None = None) -> Release:
         """``files`` is the directory for copied files, and ``beside`` the storage of another release."""
         declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in images.items()}
         storage = Storage(copy.project, declared, files, beside)
-        return cls(copy, storage, {name: image["Id"] for name, image in images.items()})
+        return cls(copy, storage, {name: content_of(image) for name, image in images.items()})
 
     @property
     def project(self) -> Project:
@@ -45,6 +47,13 @@ class Release(NamedTuple):
 
     def sources_of(self, name: str) -> list[str]:
         return [source for source, _ in bind_sources(self.project, name)]
+
+
+def content_of(image: Inspected) -> str:
+    """A digest of an image's layers and settings. Its id will not do: containerd gives each build another one."""
+    settings = {name: value for name, value in image["Config"].items() if name not in ("Labels", "Image")}
+    content = json.dumps([image["RootFS"].get("Layers"), settings], sort_keys=True)
+    return hashlib.sha256(content.encode()).hexdigest()
 
 
 def bind_sources(project: Project, name: str) -> list[tuple[str, bool]]:

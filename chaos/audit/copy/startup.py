@@ -5,20 +5,19 @@ Compose could do that only at the pace of the project's own health checks, which
 
 from __future__ import annotations
 
-import re
-import time
 from collections.abc import Collection, Mapping
 from functools import partial
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
+from chaos.audit.copy.container import EXITED, RESTARTING, Container, each_container
 from chaos.audit.copy.project import dependencies
-from chaos.audit.docker import sockets
-from chaos.audit.docker.sandbox import ISOLATED, START_S, PreStartFailed, Sandbox, address_of, each_container
+from chaos.audit.copy.sandbox import START_S, PreStartFailed, Sandbox
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Layout
-from chaos.machines.docker import engine
-from chaos.machines.docker.sharing import Inspected
+from chaos.systems.troubles import Cause, Trouble
 from loadgen.clients import SHIPPED
+from reports.rundir.clock import boot_s
 
 PATIENCE_S = 60.0
 """How long to wait for what may never come: a port that is only declared, or a route that is broken."""
@@ -28,6 +27,7 @@ STARTS_MAX = 5
 COMPLETED = "service_completed_successfully"
 RECOVERY_S = 45.0
 START_MARGIN = 1.5
+ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
 
 
 def usual_recovery_s(start_s: float) -> float:
@@ -38,8 +38,8 @@ def usual_recovery_s(start_s: float) -> float:
 class DoesNotStart(Deviation):
     """Raised if a service does not start in the private copy."""
 
-    def __init__(self, service: str, trouble: str, hint: str) -> None:
-        super().__init__(f"{service} does not start in the private copy: {trouble}", hint=hint)
+    def __init__(self, service: str, trouble: Trouble, hint: str) -> None:
+        super().__init__(f"{service} does not start in the private copy: {trouble.text}", hint=hint)
         self.service = service
         self.trouble = trouble
 
@@ -71,17 +71,17 @@ class Startup:
 
         Raises :class:`Deviation`.
         """
-        unready_at = time.monotonic()
-        while time.monotonic() < unready_at + STABLE_S:
+        unready_at = boot_s()
+        while boot_s() < unready_at + STABLE_S:
             containers = {name: found for name, found in self._sandbox.containers().items() if name in self._up_at}
             unready = self._unready(containers)
             waiting = [name for name in self._services if name not in self._up_at]
             if startable := [name for name in waiting if self._may_start(name, containers, unready)]:
                 wave = self._start_some(startable)
                 self.waves.append(wave)
-                self._up_at |= dict.fromkeys(wave, time.monotonic())
+                self._up_at |= dict.fromkeys(wave, boot_s())
             if waiting or unready:
-                unready_at = time.monotonic()
+                unready_at = boot_s()
             self._sandbox.sleep(POLL_S)
         self.took_s = unready_at - min(self._up_at.values(), default=unready_at)
         self._sandbox.count_requests()
@@ -98,7 +98,7 @@ class Startup:
             raise self._failure(wave[0], error.message) from None
         return wave
 
-    def _may_start(self, name: str, containers: Mapping[str, list[Inspected]], unready: set[str]) -> bool:
+    def _may_start(self, name: str, containers: Mapping[str, list[Container]], unready: set[str]) -> bool:
         for other, condition in dependencies(self._sandbox.project.services[name]).items():
             if other not in self._services:
                 continue  # it is left out
@@ -108,23 +108,26 @@ class Startup:
             must_be_ready = condition != "service_started" or self._sandbox.kind_by_image(other)
             if must_be_ready and other in unready:
                 return False
-            if condition == COMPLETED and containers[other][0]["State"]["Running"]:
+            if condition == COMPLETED and containers[other][0].is_running:
                 self._give_up_if_late(other, "it has not finished")
                 self._sandbox.say(f"waiting for {other} to finish")
                 return False
         return True
 
-    def _unready(self, containers: Mapping[str, list[Inspected]]) -> set[str]:
+    def _unready(self, containers: Mapping[str, list[Container]]) -> set[str]:
         unready = set()
-        for name, container in each_container(containers):
-            if trouble := self._sandbox.trouble_of(name, container):
-                self._help_to_start(name, container, trouble)
-                unready.add(name)
+        for container in each_container(containers):
+            name = container.service
+            if trouble := self._sandbox.trouble_of(container):
+                why = trouble.text
+                self._help_to_start(name, container, why)
             elif self._awaits_port(name, container):
-                trouble = "it does not listen yet"
-                unready.add(name)
-            if trouble and time.monotonic() > self._up_at[name] + 2 * STABLE_S:
-                self._say_why(name, trouble)
+                why = "it does not listen yet"
+            else:
+                continue
+            unready.add(name)
+            if boot_s() > self._up_at[name] + 2 * STABLE_S:
+                self._say_why(name, why)
         return unready
 
     def _say_why(self, name: str, trouble: str) -> None:
@@ -134,35 +137,36 @@ class Startup:
         if log:
             self._sandbox.say(log.splitlines()[-1])
 
-    def _help_to_start(self, name: str, container: Inspected, trouble: str) -> None:
+    def _help_to_start(self, name: str, container: Container, trouble: str) -> None:
         """Start a container again that has exited, or give up on it."""
-        starts = self._starts.setdefault(container["Id"], [self._up_at[name]])
-        if container["State"]["Status"] in ("exited", "restarting"):
+        starts = self._starts.setdefault(container.id, [self._up_at[name]])
+        if container.status in (EXITED, RESTARTING):
             self._last_exit[name] = trouble, self._sandbox.log_tail(name)
         self._give_up_if_late(name, trouble)
-        if len(starts) + container["RestartCount"] // 2 > STARTS_MAX:
+        if len(starts) + container.restarts // 2 > STARTS_MAX:
             raise self._failure(name, trouble)
         # It may have started before a service that it needs, but does not declare.
         backoff_s = 2 ** len(starts)
-        if container["State"]["Status"] == "exited" and time.monotonic() > starts[-1] + backoff_s:
-            starts.append(time.monotonic())
-            self._sandbox.api.start(container["Id"])
+        if container.status == EXITED and boot_s() > starts[-1] + backoff_s:
+            starts.append(boot_s())
+            self._sandbox.start(container)
 
     def _give_up_if_late(self, name: str, trouble: str) -> None:
-        if time.monotonic() > self._up_at[name] + START_S:
+        if boot_s() > self._up_at[name] + START_S:
             raise self._failure(name, trouble)
 
     def _failure(self, name: str, trouble: str) -> DoesNotStart:
         trouble, log = self._last_exit.get(name) or (trouble, self._sandbox.log_tail(name))
         hint = f"{log}\n{ISOLATED}\nTo go without it: --skip {name}"
-        return DoesNotStart(name, trouble, hint.lstrip())
+        cause = Cause.NOT_RUNNING if name in self._last_exit else Cause.CHECK_FAILS
+        return DoesNotStart(name, Trouble(cause, trouble), hint.lstrip())
 
-    def _awaits_port(self, name: str, container: Inspected) -> bool:
+    def _awaits_port(self, name: str, container: Container) -> bool:
         """Whether a running container does not listen as expected, but still may."""
-        waited_s = time.monotonic() - self._up_at[name]
-        if not container["State"]["Running"] or waited_s > START_S:
+        waited_s = boot_s() - self._up_at[name]
+        if not container.is_running or waited_s > START_S:
             return False
-        ports = sockets.listening(container["State"]["Pid"])
+        ports = self._sandbox.listening(container)
         kind = self._sandbox.kind_by_image(name)
         if kind in SHIPPED and not stores.client_of(kind).is_in_memory and self._known is None:
             # A store that recovers its data may open other ports long before its own.
@@ -175,34 +179,33 @@ class Startup:
             return False
         return waited_s < PATIENCE_S and not self._seems_a_worker(name, container, declared)
 
-    def _answers_as(self, kind: str, container: Inspected, ports: list[int]) -> bool:
-        process = container["Id"], container["State"]["Pid"]
-        if process not in self._answering and kind in protocols(container, ports):
+    def _answers_as(self, kind: str, container: Container, ports: list[int]) -> bool:
+        process = container.id, container.process
+        if process not in self._answering and kind in protocols(self._sandbox, container, ports):
             self._answering.add(process)
         return process in self._answering
 
-    def _seems_a_worker(self, name: str, container: Inspected, declared: set[int]) -> bool:
+    def _seems_a_worker(self, name: str, container: Container, declared: set[int]) -> bool:
         """Whether it runs another command in the image of a web service, which has opened the image's port by now."""
         services = self._sandbox.project.services
         if services[name].get("ports") or services[name].get("expose"):
             return False
         for other, (sibling, *_) in self._sandbox.running().items():
             has_same_image = all(services[other].get(key) == services[name].get(key) for key in ("build", "image"))
-            has_other_command = (sibling["Path"], sibling["Args"]) != (container["Path"], container["Args"])
-            if has_same_image and has_other_command and declared & set(sockets.listening(sibling["State"]["Pid"])):
+            has_other_command = sibling.argv != container.argv
+            if has_same_image and has_other_command and declared & set(self._sandbox.listening(sibling)):
                 return True
         return False
 
 
-def declared_ports(sandbox: Sandbox, name: str, container: Inspected) -> set[int]:
+def declared_ports(sandbox: Sandbox, name: str, container: Container) -> set[int]:
     """The ports that the image exposes or the project publishes."""
-    exposed = " ".join(container["Config"].get("ExposedPorts") or ())
-    declared = set(map(int, re.findall(r"(\d+)/tcp", exposed)))
+    declared = set(container.exposed_ports)
     for port in sandbox.project.ports():
         if port.service == name:
             declared.add(port.target)
     return declared
 
 
-def protocols(container: Inspected, ports: list[int]) -> list[str]:
-    return engine.at_once(partial(sockets.protocol_at, address_of(container)), ports)
+def protocols(sandbox: Sandbox, container: Container, ports: list[int]) -> list[str]:
+    return list(timekeeping.at_once(partial(sandbox.protocol_at, container), ports))

@@ -26,12 +26,19 @@ class Storage:
 
     Each volume or directory that can be written to gets a disk; a writable file is copied below ``directory``.
     ``declared`` has the ``VOLUME`` paths of each service's image. What another release of the project has too, as
-    ``beside`` has it, gets the same disk.
+    ``beside`` has it, gets the same disk. Of the bind mounts in ``remains``, only those paths are copied.
     """
 
     def __init__(
-        self, project: Project, declared: Mapping[str, Sequence[str]], directory: Path, beside: Storage | None = None
+        self,
+        project: Project,
+        declared: Mapping[str, Sequence[str]],
+        directory: Path,
+        beside: Storage | None = None,
+        remains: Mapping[str, Sequence[str]] | None = None,
     ) -> None:
+        self.remains = remains or {}
+        self._declared = declared
         self.volumes: list[str] = []
         self.disks: dict[str, str] = {}
         """The volumes that have a disk, each with the directory that it starts as a copy of, if any."""
@@ -55,6 +62,10 @@ class Storage:
         self.mounts: dict[str, list[Mount]] = {name: [] for name in project.services}
         for name, mount in self._written:
             self.mounts[name].append(self._replace(name, len(self.mounts[name]), mount))
+
+    def reduced_to(self, remains: Mapping[str, Sequence[str]]) -> Storage:
+        """The same after a disaster that has left only these paths of some bind mounts."""
+        return Storage(self._project, self._declared, self._directory, remains=remains)
 
     def disks_of(self, service: str) -> list[str]:
         """Where the service writes to a file system of the copy's own, alone or with others."""
@@ -197,11 +208,16 @@ class Storage:
         """The outermost writable bind mount that contains a path; None if nothing writes there."""
         if not os.path.exists(source):
             return source  # Docker would create it in the user's tree
+        if source in self.remains and not self._writable_roots_of(source):
+            return source
+        return min(self._writable_roots_of(source), key=len, default=None)
+
+    def _writable_roots_of(self, source: str) -> list[str]:
         roots = []
         for _, mount in self._written:
             if mount["type"] == "bind" and not mount.get("read_only") and Path(source).is_relative_to(mount["source"]):
                 roots.append(str(mount["source"]))
-        return min(roots, key=len, default=None)
+        return roots
 
 
 def _is_bind(mount: Mount) -> bool:

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.store_discovery import connect, message_of, output_of
-from chaos.audit.docker.sandbox import Sandbox
 from chaos.audit.model.layout import Layout, Store
 from chaos.audit.model.stores import client_of
 from chaos.audit.planning.gaps import NAMED_MAX, Gap

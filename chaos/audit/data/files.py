@@ -3,24 +3,16 @@
 from __future__ import annotations
 
 import re
-import shutil
-import tarfile
-import tempfile
-from datetime import datetime
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-import docker.errors
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 
-from chaos.audit.docker.sandbox import Sandbox, mount_points, root_of
-from chaos.machines.agent.host import HostError
-from chaos.machines.docker.sharing import Inspected
-
-FILES_MAX = 10_000
-"""For each place. A few of each kind tell as much as all."""
 EVER = 1.0
 LAYER = ""
 """The place of the files that lie in the container itself."""
+OF_THE_ENGINE = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
+"""Docker mounts these in every container."""
 DISPOSABLE = re.compile(
     r"\.(log(\.\d+)?|pid|lock|pyc|tmp)$|/(logs?|\.?caches?|static(files)?|tmp|temp|\.npm)/|^/(var/)?run/|celerybeat",
     re.IGNORECASE,
@@ -58,31 +50,22 @@ def is_disposable(path: str) -> bool:
 
 
 def written_files(
-    sandbox: Sandbox, container: Inspected, since_wall_s: float = 0.0, *, layer: bool = True
+    sandbox: Sandbox, container: Container, since_wall_s: float = 0.0, *, layer: bool = True
 ) -> list[File]:
     """What a running container has written since a time, or since it was created."""
-    since_wall_s = since_wall_s or datetime.fromisoformat(container["Created"]).timestamp()
-    mounts = {mount["Destination"]: mount for mount in container["Mounts"]}
-    places = [path for path in mount_points(container) if mounts[path]["RW"] and mounts[path]["Type"] != "tmpfs"]
-    # Docker mounts these as well.
-    elsewhere = {*mounts, "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
+    since_wall_s = since_wall_s or container.created_wall_s
+    on_disk = {mount.path for mount in container.mounts if mount.is_writable and not mount.is_in_memory}
+    places = [path for path in sandbox.mount_points(container) if path in on_disk]
+    elsewhere = {*(mount.path for mount in container.mounts), *OF_THE_ENGINE}
     files = []
     for place in [*places, LAYER] if layer else places:
-        root = root_of(container) + (place or "/")
-        try:
-            found = sandbox.host.call("written_files", root=root, wall_s=since_wall_s, files_max=FILES_MAX)
-        except HostError:
-            if sandbox.api.inspect_container(container["Id"])["State"]["Pid"] == container["State"]["Pid"]:
-                raise
-            return []  # it has ended meanwhile
-        for below, size, is_sqlite in found:
-            path = (place or "/") + below
+        for path, size, is_sqlite in sandbox.files(container, place or "/", since_wall_s):
             if path == place or path not in elsewhere:
                 files.append(File(path, place, size, is_sqlite))
     return files
 
 
-def databases_in(sandbox: Sandbox, container: Inspected) -> list[File]:
+def databases_in(sandbox: Sandbox, container: Container) -> list[File]:
     """The SQLite files with data in a running container's volumes, however old."""
     files = written_files(sandbox, container, since_wall_s=EVER, layer=False)
     return [file for file in files if file.is_sqlite and file.is_data]
@@ -91,25 +74,3 @@ def databases_in(sandbox: Sandbox, container: Inspected) -> list[File]:
 def declared_places(sandbox: Sandbox, service: str) -> set[str]:
     """The mount points at which a new container of a service finds what the old one has left."""
     return {mount["target"] for mount in sandbox.project.services[service]["volumes"] if mount["source"]}
-
-
-def copy_out(api: Any, container: str, path: str, copy: Path) -> dict[str, Any] | None:
-    """Copy a file of a container, running or not. Returns its size and time; None if there is no such file.
-
-    The engine does it, because it follows a link only within the container.
-    """
-    with tempfile.TemporaryFile() as archive:
-        try:
-            pieces, version = api.get_archive(container, path)
-        except docker.errors.NotFound:
-            return None
-        archive.writelines(pieces)
-        archive.seek(0)
-        with tarfile.open(fileobj=archive) as members:
-            member = members.next()
-            content = members.extractfile(member) if member is not None and member.isfile() else None
-            if content is None:
-                return None
-            with copy.open("wb") as target:
-                shutil.copyfileobj(content, target)
-    return dict(version)

@@ -7,9 +7,10 @@ import tempfile
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from chaos.audit.data.files import copy_out
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 
 SUFFIXES = ("", "-wal", "-journal")
 """SQLite recovers a database from the files beside it."""
@@ -52,17 +53,17 @@ def integrity_of(databases: Iterable[str], damage_of: Callable[[str], str]) -> I
     return result
 
 
-def damage_in(api: Any, container: str, path: str) -> str:
+def damage_in(sandbox: Sandbox, container: Container, path: str) -> str:
     """What is wrong with a database; empty if it is intact. Raises :class:`Unchecked`."""
     for _ in range(ATTEMPTS):
         with tempfile.TemporaryDirectory(prefix="blackstart-") as directory:
             copy = Path(directory, "database")
-            versions = _fetch(api, container, path, copy)
+            versions = _fetch(sandbox, container, path, copy)
             if not copy.exists():
                 raise Unchecked("it is gone")  # the application may have removed it
             damage = check(copy)
             # A copy that was made during a write may be torn, but an intact one proves enough.
-            if not damage or versions == _fetch(api, container, path, Path(directory, "again")):
+            if not damage or versions == _fetch(sandbox, container, path, Path(directory, "again")):
                 return damage
     raise Unchecked("it is written to without a pause")
 
@@ -84,6 +85,6 @@ def check(database: Path) -> str:
     return "" if result == "ok" else str(result).splitlines()[-1]
 
 
-def _fetch(api: Any, container: str, path: str, copy: Path) -> dict[str, Any]:
+def _fetch(sandbox: Sandbox, container: Container, path: str, copy: Path) -> dict[str, object]:
     """Copy a database out of a container. Returns the size and time of each of its files."""
-    return {suffix: copy_out(api, container, path + suffix, Path(f"{copy}{suffix}")) for suffix in SUFFIXES}
+    return {suffix: sandbox.copy_out(container, path + suffix, Path(f"{copy}{suffix}")) for suffix in SUFFIXES}

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from chaos.audit.data.files import copy_out
-from chaos.audit.docker.sandbox import Sandbox, root_of
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model.layout import Layout
 from chaos.machines.agent.host import HostError
 
@@ -26,10 +25,9 @@ class LogFiles:
         running = sandbox.running() if with_logs else {}
         for name in with_logs.keys() & running.keys():
             for path in with_logs[name]:
-                file = root_of(running[name][0]) + path
                 with suppress(HostError):  # it is not there yet, or has been rotated
-                    for _, size, _ in sandbox.host.call("written_files", root=file, wall_s=0.0, files_max=1):
-                        self._sizes[name, path] = size
+                    for file in sandbox.files(running[name][0], path, 0.0):
+                        self._sizes[name, path] = file.size
 
     def added(self) -> Iterator[tuple[str, str]]:
         """Each file's service, and what has been added to the file since."""
@@ -39,6 +37,6 @@ class LogFiles:
                 continue
             with tempfile.TemporaryDirectory(prefix="blackstart-") as directory:
                 copy = Path(directory, "log")
-                if copy_out(self._sandbox.api, containers[name][0]["Id"], path, copy) is not None:
+                if self._sandbox.copy_out(containers[name][0], path, copy) is not None:
                     text = copy.read_bytes()[size:][-TAIL_BYTES:].decode(errors="replace")
                     yield name, self._sandbox.project.redact(text)

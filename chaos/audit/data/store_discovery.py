@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import Deviation
-from chaos.audit.docker.sandbox import Sandbox, address_of, mount_points, root_of
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
 from chaos.audit.model.purposes import CACHE_LABEL, purpose_of
 from chaos.machines.agent.host import HostError
-from chaos.machines.docker.sharing import Inspected, overlapping
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import TABLE, Login, StoreClient, Usage
 from loadgen.plugin import load_client
@@ -28,7 +27,7 @@ def connect(sandbox: Sandbox, service: str, store: Store) -> StoreClient:
     client = load_client(store.kind, (), store.settings)()
     assert isinstance(client, StoreClient)
     client.password = store.password
-    address = address_of(sandbox.containers()[service][0])
+    address = sandbox.containers()[service][0].address
     if not address:  # drivers would default to localhost
         raise Deviation(f"{service} is not running")
     client.open(Node(service, address, "", ""))
@@ -85,7 +84,7 @@ def with_purpose(sandbox: Sandbox, service: str, store: Store, usage: Usage) -> 
 class StoreDiscovery:
     """Finds out how to log in to the data store in one container of a private copy, and where its data is."""
 
-    def __init__(self, sandbox: Sandbox, service: str, container: Inspected) -> None:
+    def __init__(self, sandbox: Sandbox, service: str, container: Container) -> None:
         self._sandbox = sandbox
         self._service = service
         self._container = container
@@ -99,15 +98,16 @@ class StoreDiscovery:
 
     def _data(self, directory: str) -> str:
         """The service's own file system that has the directory; if that is not known, the one with the most data."""
-        destinations = [mount["Destination"] for mount in self._container["Mounts"]]
+        destinations = [mount.path for mount in self._container.mounts]
         running = self._sandbox.running()
         if len(running.get(self._service, ())) > 1:
             return ""  # a client would read from one replica what it has written to another
         disks = []
-        for disk in set(self._sandbox.storage.disks_of(self._service)).intersection(mount_points(self._container)):
+        mount_points = self._sandbox.mount_points(self._container)
+        for disk in set(self._sandbox.storage.disks_of(self._service)).intersection(mount_points):
             is_shared = any(use.service in running for use in self._sandbox.storage.sharers(self._service, disk))
             # A disk fault would miss the data in a mount below the disk.
-            if not overlapping(self._container, disk) and not is_shared:
+            if not self._container.overlaps_of(disk) and not is_shared:
                 disks.append(disk)
         if not directory:
             return self._fullest(sorted(disks))
@@ -119,15 +119,15 @@ class StoreDiscovery:
         """The disk with the most data; empty if none has any."""
         fullest, most_bytes = "", 0
         for disk in disks:
-            sizes = self._sandbox.host.call("list_files", directory=root_of(self._container) + disk)
-            if sum(sizes.values()) > most_bytes:
-                fullest, most_bytes = disk, sum(sizes.values())
+            used_bytes = sum(file.size for file in self._sandbox.files(self._container, disk, 0.0))
+            if used_bytes > most_bytes:
+                fullest, most_bytes = disk, used_bytes
         return fullest
 
     def _log_in(self, kind: str, port: int) -> Store:
         """The store with the first login that can write; or without one, and why."""
         errors = []
-        for login in dict.fromkeys(stores.logins(kind, self._variable, self._container["Args"])):
+        for login in dict.fromkeys(stores.logins(kind, self._variable, self._container.argv[1:])):
             self._sandbox.project.secrets.add(login.password)
             store = Store(kind, cache=False, settings=_settings(login, port), password=login.password)
             try:
@@ -146,19 +146,14 @@ class StoreDiscovery:
 
     def _variable(self, name: str) -> str:
         """A variable of the container, or the content of the file that ``NAME_FILE`` names."""
-        environment = {}
-        for assignment in self._container["Config"]["Env"] or ():
-            variable, _, value = assignment.partition("=")
-            environment[variable] = str(value)
+        environment = self._container.variables
         if name in environment:
             return environment[name]
         file = environment.get(f"{name}_FILE")
         if file is None:
             return ""
-        path = f"{root_of(self._container)}/{file}"
         try:
-            content = self._sandbox.host.call("read_file", path=path, offset=0, length=SECRET_FILE_BYTES)
-            return b64decode(content).decode().rstrip("\n")
+            return self._sandbox.read_file(self._container, file, SECRET_FILE_BYTES).decode().rstrip("\n")
         except (HostError, UnicodeDecodeError):  # the login then fails, and is reported
             return ""
 

@@ -9,13 +9,13 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import DATA, EVER, File, databases_in, declared_places, is_disposable, written_files
 from chaos.audit.data.integrity import Unchecked, damage_in
-from chaos.audit.docker.sandbox import Sandbox
 from chaos.audit.model.layout import Layout, Volume
 from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
-from chaos.machines.docker.sharing import Inspected, overlapping
 
 DATABASES_MAX = 20
 """For each volume."""
@@ -82,13 +82,13 @@ class VolumeSurvey:
         sharers = {use.service for path in storage.disks_of(name) for use in storage.sharers(name, path)}
         return tuple(sorted(sharers - self._layout.services.keys()))
 
-    def _volumes(self, name: str, container: Inspected, files: Collection[File]) -> list[Volume]:
+    def _volumes(self, name: str, container: Container, files: Collection[File]) -> list[Volume]:
         """The volumes that the service has written to, those with data first."""
         store = self._layout.store_of(name)
         volumes = []
-        for mount in sorted(container["Mounts"], key=lambda mount: mount["Destination"]):
-            path = mount["Destination"]
-            if not mount["RW"] or (name, path) in self._claimed or (store is not None and path == store.data):
+        for mount in container.mounts:
+            path = mount.path
+            if not mount.is_writable or (name, path) in self._claimed or (store is not None and path == store.data):
                 continue
             inside = list({file.path: file for file in sorted(files) if file.place == path}.values())
             if inside and (volume := self._volume(name, container, path, inside)):
@@ -119,7 +119,7 @@ class VolumeSurvey:
         self._claimed.update((use.service, use.path) for use in uses)
         return sorted({use.service for use in uses} & self._layout.services.keys())
 
-    def _volume(self, name: str, container: Inspected, path: str, files: Sequence[File]) -> Volume | None:
+    def _volume(self, name: str, container: Container, path: str, files: Sequence[File]) -> Volume | None:
         """None if its power cannot be cut by way of this service."""
         data = [file for file in files if file.is_data]
         if path not in self._sandbox.storage.disks_of(name):
@@ -129,7 +129,7 @@ class VolumeSurvey:
         databases = [file.path for file in data if file.is_sqlite][:DATABASES_MAX]
         intact = [database for database in databases if self._can_be_checked(name, container, database)]
         sharers = self._claim(name, path)
-        overlaps = overlapping(container, path)
+        overlaps = container.overlaps_of(path)
         self._claimed.update((name, point) for point in overlaps if not point.startswith(f"{path}/"))
         if data and self._layout.store_of(name) is None:  # a store has a gap of its own
             self._note_uncounted(name, path, data)
@@ -141,7 +141,7 @@ class VolumeSurvey:
         is_alive = any(file.is_sqlite for file in data) or (name, path) in self._by_load
         self.gaps.append(gaps.of_volume(name, path, is_optional=self._may_be_left_out(path) and not is_alive))
 
-    def _note_anonymous(self, name: str, container: Inspected, files: Sequence[File], judged: Sequence[str]) -> None:
+    def _note_anonymous(self, name: str, container: Container, files: Sequence[File], judged: Sequence[str]) -> None:
         """That a journey's writes outlast 'down' and 'up' says nothing of these volumes. ``judged`` are the paths that
         the experiment ``recreate`` looks at itself."""
         mounted = {mount["target"] for mount in self._sandbox.project.services[name]["volumes"]}
@@ -153,16 +153,16 @@ class VolumeSurvey:
             if not any(PurePosixPath(path).is_relative_to(place) for path in judged):
                 self.gaps.append(gaps.of_anonymous_volume(name, place))
 
-    def _can_be_checked(self, name: str, container: Inspected, database: str) -> bool:
+    def _can_be_checked(self, name: str, container: Container, database: str) -> bool:
         try:
-            why = damage_in(self._sandbox.api, container["Id"], database)
+            why = damage_in(self._sandbox, container, database)
         except Unchecked as error:
             why = str(error)
         if why:
             self.gaps.append(gaps.of_database(name, database, why))
         return not why
 
-    def _undeclared(self, name: str, container: Inspected, files: Sequence[File]) -> list[str]:
+    def _undeclared(self, name: str, container: Container, files: Sequence[File]) -> list[str]:
         declared = declared_places(self._sandbox, name)
         store = self._layout.store_of(name)
         if store is None:
@@ -172,7 +172,7 @@ class VolumeSurvey:
         directory = store.persistence.directory
         if not directory and not any(file.is_data and file.place in declared for file in files):
             directory = _fullest_place(files)
-        above = filter(PurePosixPath(directory).is_relative_to, (mount["Destination"] for mount in container["Mounts"]))
+        above = filter(PurePosixPath(directory).is_relative_to, (mount.path for mount in container.mounts))
         if not directory or max(above, key=len, default="") in declared:
             return []
         return [directory]

@@ -5,20 +5,19 @@ That a worker's process exists says little: its loop may have died.
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from itertools import product
 
+from chaos.audit.copy.container import each_container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.store_discovery import connect, message_of, output_of
-from chaos.audit.docker import sockets
-from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.model.headcount import Headcount
 from chaos.audit.model.layout import Layout, Link
 from chaos.audit.model.stores import client_of
-from chaos.machines.docker.containers import networks_of
 from loadgen.clients.base import Consumer
+from reports.rundir.clock import boot_s
 
 LOOK_S = 1.0
 LOOKS_MAX = 6
@@ -105,6 +104,15 @@ class Workers:
                 del self._seen[link], self._counted[link]
         return complete
 
+    def idle_after(self, patience_s: float) -> set[Link]:
+        """Wait until all workers have been seen at work. Returns those that have not."""
+        idle = self._layout.consumers | self._layout.pollers
+        for _ in self._sandbox.attempts(patience_s, 0.0):
+            if not idle:
+                break
+            idle -= self.working(idle)
+        return idle
+
     def shortfall(self, link: Link) -> str:
         """The parts that are missing of a worker whose other parts are at work; else empty."""
         if link not in self._counted:
@@ -118,13 +126,13 @@ class Workers:
         return has_all_replicas and not is_waiting
 
     def _look(self, links: Collection[Link]) -> Look:
-        began_s = time.monotonic()
+        began_s = boot_s()
         pollers = self._layout.pollers.intersection(links)
         before = self._sandbox.requests_by_address() if pollers else None
         look: Look = {}
         for queue in {name for _, name in self._layout.consumers.intersection(links)}:
             look |= self._consumers_of(queue)
-        self._sandbox.sleep(began_s + LOOK_S - time.monotonic())
+        self._sandbox.sleep(began_s + LOOK_S - boot_s())
         if before is None:
             return look
         services = self._sandbox.services_by_address()
@@ -158,7 +166,7 @@ class Workers:
     def _open_ports(self) -> set[tuple[str, int]]:
         """The address and port of each socket that a container of the copy has."""
         open_ports: set[tuple[str, int]] = set()
-        for _, container in each_container(self._sandbox.containers()):
-            ports = [socket.port for socket in sockets.sockets_of(container["State"]["Pid"])]
-            open_ports.update(product(networks_of(container).values(), ports))
+        for container in each_container(self._sandbox.containers()):
+            ports = [socket.port for socket in self._sandbox.sockets(container)]
+            open_ports.update(product(container.addresses, ports))
         return open_ports

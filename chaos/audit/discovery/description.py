@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from chaos.audit.copy.project import Project
-from chaos.audit.discovery.expectation import declared_links
+from chaos.audit.copy.project import Project, declared_links
 from chaos.audit.model.layout import Layout, Link
 from chaos.audit.planning.gaps import advice_for, possible_links
 from chaos.audit.planning.series import tiers

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 
 from chaos.audit.copy.paging import PROMETHEUS, server_in
-from chaos.audit.copy.project import Project, replicas
+from chaos.audit.copy.project import Project, declared_links, replicas
 from chaos.audit.model import stores
-from chaos.audit.model.layout import Layout, Link, Monitoring, Service, Store, Traffic, Volume, role_of
+from chaos.audit.model.layout import Layout, Monitoring, Service, Store, Traffic, Volume, role_of
 from loadgen.clients import SHIPPED
 
 USUAL_NOTICE_S = 50.0
@@ -32,10 +32,6 @@ def _monitoring(project: Project) -> Monitoring | None:
     kinds = {name: server_in(name, service) for name, service in project.services.items()}
     servers = {kind: {"node": role_of(name)} for name, kind in kinds.items() if kind}
     return Monitoring(servers, USUAL_NOTICE_S) if PROMETHEUS in servers else None
-
-
-def declared_links(project: Project) -> list[Link]:
-    return [(name, other) for name, service in project.services.items() for other in service.get("depends_on", ())]
 
 
 def _store(image: str) -> Store | None:

@@ -2,28 +2,28 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
 from statistics import mode
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
 from chaos.audit.controls import coverage, scope
 from chaos.audit.controls.baseline import FlawWithoutFault, refuse_flaws, try_restart
 from chaos.audit.controls.planting import plant_losses
+from chaos.audit.copy.container import Container, each_container
+from chaos.audit.copy.project import declared_links
 from chaos.audit.copy.startup import declared_ports, protocols
 from chaos.audit.data.durability import durability_gaps
 from chaos.audit.data.store_discovery import StoreDiscovery, message_of, usage_of, with_purpose
 from chaos.audit.data.volumes import Changed, VolumeSurvey, changed_data
 from chaos.audit.data.workers import Workers
 from chaos.audit.discovery.alerting import find_monitoring
-from chaos.audit.discovery.expectation import declared_links
-from chaos.audit.docker import sockets
-from chaos.audit.docker.sandbox import each_container
+from chaos.audit.judging.errors import errors_of
 from chaos.audit.judging.explanations import log_excerpt, software_in, usual_shapes
-from chaos.audit.judging.routes import Observation, Request, errors_of, usual_latencies
+from chaos.audit.judging.observation import Observation
 from chaos.audit.load import choosing
 from chaos.audit.load.browsing import origin_of, without_query
 from chaos.audit.load.choosing import Candidate
@@ -37,12 +37,12 @@ from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
-from chaos.machines.docker.health import health_of
-from chaos.machines.docker.sharing import Inspected
 from loadgen import urls
 from loadgen.clients.base import Usage
 from reports.audit.result import Control
+from reports.harm.baseline import SUFFERERS_MIN, Request, Tally, are_stray
 
+LONGER_BASELINE_S = 30.0
 LAST_LINES = 8
 """Of a service that has ended. A job may have got over an earlier error, as while it waited for its database."""
 EPHEMERAL_PORTS = 32768
@@ -83,7 +83,7 @@ class Discovery:
             self.gaps.clear()
             self._runner.layout = Layout(self._services(wanted), wanted)
             self._find_load()
-            loaded_wall_s = time.time()
+            loaded_wall_s = timekeeping.wall_s()
             self._play_baseline()
             if self._sandbox.running().keys() == self._runner.layout.services.keys():
                 break
@@ -124,7 +124,7 @@ class Discovery:
             raise Deviation("no service of the project keeps running")
         return services
 
-    def _service(self, name: str, containers: list[Inspected]) -> Service:
+    def _service(self, name: str, containers: list[Container]) -> Service:
         container = containers[0]
         kind, port = self._kind_and_port(name, container)
         store = None
@@ -133,16 +133,16 @@ class Discovery:
         elif kind:
             self.gaps.append(Gap(f"writes:{name}", f"{name} has a data store's image, but does not listen"))
         software = software_in(self._sandbox.project.services[name].get("image", ""), container)
-        return Service(len(containers), health_of(container) is not None, port, store, software=software)
+        return Service(len(containers), bool(container.health_check), port, store, software=software)
 
-    def _kind_and_port(self, name: str, container: Inspected) -> tuple[str, int]:
+    def _kind_and_port(self, name: str, container: Container) -> tuple[str, int]:
         """The kind of store in a container, if any, and its main port; 0 if it does not listen."""
         declared = declared_ports(self._sandbox, name, container)
-        listening = sockets.listening(container["State"]["Pid"])
+        listening = self._sandbox.listening(container)
         ports = [port for port in listening if port in declared or port < EPHEMERAL_PORTS]
         ports.sort(key=lambda port: port not in declared)
         return stores.identify(
-            self._sandbox.kind_by_image(name), dict(zip(ports, protocols(container, ports), strict=True))
+            self._sandbox.kind_by_image(name), dict(zip(ports, protocols(self._sandbox, container, ports), strict=True))
         )
 
     # The load.
@@ -195,7 +195,7 @@ class Discovery:
         orders = orders_for(self._sandbox, traffic)
         uses: dict[str, Use] = {}
         for url in dict.fromkeys([*traffic.urls, *(candidate.url for candidate in candidates)]):
-            uses[url] = reach.of(partial(urls.get, url, orders))
+            uses[url] = reach.of(partial(self._sandbox.transport.error_at, url, orders))
         reached = layout.write_links.union(*(uses[url].links for url in traffic.urls))
         served = {origin_of(url) for url in (*traffic.urls, traffic.host) if url}
         chosen = choosing.chosen(candidates, uses, reached, served)
@@ -216,6 +216,7 @@ class Discovery:
         routes = urls.routes_of(list(layout.traffic.urls))
         failing = {url for route, url in routes.items() if errors_of(self.baseline.requests.get(route, ()))}
         if not failing & self._unasked:
+            self._tell_stray_errors_from_others()
             return
         kept = {url: route for route, url in routes.items() if url not in failing & self._unasked}
         layout.traffic = replace(layout.traffic, urls=tuple(kept))
@@ -225,26 +226,33 @@ class Discovery:
         layout.health_routes = {new for old, new in renamed.items() if old in layout.health_routes}
         self._play_baseline()
 
+    def _tell_stray_errors_from_others(self) -> None:
+        """One or two errors of a route are too few for that, so more requests are sent."""
+        counts = [len(errors_of(requests)) for requests in self.baseline.requests.values()]
+        if not self.baseline.trouble and any(0 < count < SUFFERERS_MIN for count in counts):
+            self._sandbox.say("some requests have failed; watching for longer")
+            self.baseline = self._runner.play(BASELINE, 1.0, LONGER_BASELINE_S)
+
     def _learn_from_baseline(self) -> None:
         """Add to the layout how the project behaves without a fault. Raises :class:`Deviation` if it does not work."""
         layout, baseline = self._runner.layout, self.baseline
         refuse_flaws(baseline)
-        usual_s = usual_latencies(baseline)
+        working = {route: sent for route, sent in sorted(baseline.requests.items()) if _works(sent)}
         requests = list(chain.from_iterable(baseline.requests.values()))
         why = _why_unwell(baseline)
-        if not why and layout.traffic and not usual_s:
+        if not why and layout.traffic and not working:
             why = _why_no_route_works(requests)
         if why:
             why = why.rstrip(".") + self._sandbox.project.redact(_what_was_asked(baseline, layout.traffic))
-            suspects = [*baseline.down, *layout.traffic.services(), *layout.services]
+            suspects = [*baseline.services.down, *layout.traffic.services(), *layout.services]
             raise BaselineFails(why, log_excerpt(baseline.logs, suspects, or_else_the_end=True), baseline.run)
-        layout.usual_s = dict(sorted(usual_s.items()))
+        layout.baseline = working
         if requests:
             layout.availability = sum(not request.error for request in requests) / len(requests)
         layout.links = dict.fromkeys(self._connections(), 0.0) | dict(baseline.rates)
         layout.pages = pages_of(self._sandbox, layout.traffic)
         layout.write_links &= layout.links.keys()
-        for route in sorted(baseline.requests.keys() - usual_s.keys()):
+        for route in sorted(baseline.requests.keys() - working.keys()):
             _, _, path = route.partition(" ")
             self.gaps.append(Gap(f"route:{path}", f"{route} has errors even without a fault"))
         has_application = any(service.store is None for service in layout.services.values())
@@ -255,11 +263,10 @@ class Discovery:
     def _connections(self) -> Iterator[Link]:
         """The open connections between services, which include those that carry nothing at present."""
         services = self._sandbox.services_by_address()
-        for name, container in each_container(self._sandbox.running()):
-            pid = container["State"]["Pid"]
-            ports = sockets.listening(pid)
+        for container in each_container(self._sandbox.running()):
+            name, ports = container.service, self._sandbox.listening(container)
             callers = set()
-            for connection in sockets.sockets_of(pid):
+            for connection in self._sandbox.sockets(container):
                 if connection.port in ports and connection.peer in services:
                     callers.add(services[connection.peer])
             for caller in sorted(callers - {name}):
@@ -308,11 +315,16 @@ class Discovery:
             self._runner.layout.monitoring = found
 
 
+def _works(requests: Sequence[Request]) -> bool:
+    failed = len(errors_of(requests))
+    return failed < len(requests) and are_stray(Tally(len(requests), failed))
+
+
 def _why_unwell(baseline: Observation) -> str:
     if baseline.trouble:
         return baseline.trouble
-    for name, why in baseline.down.items():
-        return f"{name}: {why}"
+    for name, trouble in baseline.services.down.items():
+        return f"{name}: {trouble.text}"
     if baseline.journey is not None and baseline.journey.result != "ok":
         return baseline.journey.why
     return ""

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from blackstart.errors import PlatformError
-from chaos.audit.docker.sandbox import Sandbox
+from chaos.audit.docker.sandbox import DockerSandbox
 from chaos.machines import state_dir
 from chaos.machines.docker import engine
 from chaos.machines.docker.sharing import PROJECT, SERVICE
@@ -20,7 +20,7 @@ FILE = "players.yaml"
 
 
 @contextmanager
-def handed_over(sandbox: Sandbox) -> Iterator[str]:
+def handed_over(sandbox: DockerSandbox) -> Iterator[str]:
     """Yield the shell command after which Compose works on the copy."""
     file = sandbox.directory / FILE
     text = json.dumps(sandbox.document_for_players(), ensure_ascii=False, default=str, indent=2)
@@ -45,7 +45,7 @@ class DiskWiper:
     ``up`` may follow ``down -v`` sooner than one can be made.
     """
 
-    def __init__(self, sandbox: Sandbox, disk_maker: Executor) -> None:
+    def __init__(self, sandbox: DockerSandbox, disk_maker: Executor) -> None:
         self._sandbox = sandbox
         self._disk_maker = disk_maker
         self.is_closing = False

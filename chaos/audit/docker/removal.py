@@ -1,7 +1,7 @@
 """Removes a private copy, from its id alone.
 
-The audit holds a lock in the copy's directory. A detached process, ``python -m chaos.audit.docker.removal ID``, waits for
-that lock, which the kernel frees however the audit ends. What a reboot leaves is removed by the next audit.
+The audit holds a lock in the copy's directory. A detached process, ``python -m chaos.audit.docker.removal ID``, waits
+for that lock, which the kernel frees however the audit ends. What a reboot leaves is removed by the next audit.
 """
 
 from __future__ import annotations

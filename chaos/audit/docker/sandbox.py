@@ -1,4 +1,4 @@
-"""Builds, starts and inspects a private copy."""
+"""Builds, starts and inspects a private copy on Docker."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ import os
 import secrets
 import subprocess
 import time
-from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from base64 import b64decode
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import partial
@@ -21,26 +22,32 @@ from typing import Any, NamedTuple
 import docker.errors
 
 from blackstart._shared.documents.units import format_size
-from blackstart.errors import Deviation, InputError, Interrupted, PlatformError
+from blackstart.errors import Deviation, InputError, PlatformError
 from chaos.audit.copy import paging, policy
+from chaos.audit.copy.container import Container, Socket, StoredFile, each_container
 from chaos.audit.copy.document import PRE_START, Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1
 from chaos.audit.copy.release import Release, bind_sources
+from chaos.audit.copy.sandbox import CHANGE_IT, LOG_LINES, START_S, PreStartFailed, Sandbox
+from chaos.audit.docker import containers as single
 from chaos.audit.docker import firewall, removal, sockets
-from chaos.audit.docker.stopping import stop_or_kill
-from chaos.audit.model.stores import client_of, kind_by_image
+from chaos.audit.docker.containers import container_of, engine_errors, root_of
+from chaos.audit.model.stores import client_of
 from chaos.engine.stop import StopRequest
 from chaos.machines import state_dir
 from chaos.machines.agent.host import Host, HostError, for_agent
 from chaos.machines.docker import engine
 from chaos.machines.docker.commands import begin_command
-from chaos.machines.docker.containers import LOG_LINES, mounts_of, networks_of
+from chaos.machines.docker.containers import mounts_of
 from chaos.machines.docker.health import OnDemandCheck
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
 from chaos.machines.errors import RuntimeFailed, tail
 from chaos.machines.link_family import PASS_THEM, UNSEEN, link_family, sees_links
+from chaos.systems.access import REAL
+from chaos.systems.troubles import Trouble, trouble_in
+from loadgen.journey.transport import SOCKETS
 from reports.phrases import listed
 
 DISK_BYTES = 4 << 30
@@ -49,17 +56,13 @@ FILES_MAX = 500_000
 COPY_S = 1800.0
 SAVED = ".saved.img"
 """The suffix of a disk's earlier state, which is removed with the other images."""
-START_S = 300.0
 PROGRESS_S = 20.0
+COMPOSE_LOG = "compose.log"
 NOBODY = "192.0.2.0/24"
 """A network that is reserved for documentation."""
-CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 SKIP_IT = "If the application runs without it, leave it out: --skip"
-ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
-
-
-class PreStartFailed(Deviation):
-    """A ``pre_start`` hook has failed. The hint has the end of its output."""
+LISTED_FILES_MAX = 10_000
+"""For each place. A few of each kind tell as much as all."""
 
 
 class Disk(NamedTuple):
@@ -88,7 +91,7 @@ def private_copy(
     stop: StopRequest,
     *,
     has_backup: bool = False,
-) -> Iterator[Sandbox]:
+) -> Iterator[DockerSandbox]:
     """A copy with its images and its firewall, ready to be started. It is removed after the block.
 
     ``stop`` ends whatever waits for the copy, from any thread.
@@ -106,26 +109,24 @@ def private_copy(
         if has_backup:
             copy = replace(copy, backup=str(directory / removal.BACKUP))
         try:
-            yield Sandbox(copy, directory, api, host, say, stop)
+            yield DockerSandbox(copy, directory, api, host, say, stop)
         finally:
             say(f"removing the private copy {copy.id}")
 
 
-class Sandbox:
+class DockerSandbox(Sandbox):
     """A private copy of a Compose project, with the engine's client and the privileged agent that serve it."""
+
+    transport = SOCKETS
+    access = REAL
 
     def __init__(
         self, copy: Copy, directory: Path, api: Any, host: Host, say: Callable[[str], None], stop: StopRequest
     ) -> None:
-        self.id = copy.id
-        self.project = copy.project
+        super().__init__(copy.id, copy.project, say, stop)
         self.api = api
         self.host = host
-        self.say = say
-        self.stop = stop
         self._copy = copy
-        self.options: Sequence[str] = ()
-        """Those with which ``blackstart run`` makes such a copy."""
         self.is_for_players = False
         """Whether people will work on it with Compose. Set it before the copy is started."""
         self._disks: dict[str, Disk] = {}
@@ -133,19 +134,16 @@ class Sandbox:
         self._commands: Mapping[str, Sequence[str]] = {}
         self._disk_numbers = itertools.count()
         self._checks: dict[str, OnDemandCheck] = {}
+        self._inspected: dict[str, Inspected] = {}
+        """What the engine has last said of each container."""
         self.directory = directory
         self._check_mounts()
         self._family = link_family(host)
         self._raise_firewall()
         images = self._images()
         self.servers = self._monitoring_servers({name: image["Config"] for name, image in images.items()})
-        """The services that are a Prometheus or an Alertmanager, each with which."""
         self.newer = Release.of(copy, images, directory / "files")
-        """That of the working tree."""
-        self.older: Release | None = None
         self.storage = self.newer.storage
-        self.stops: dict[str, bool] = {}
-        """By service that was told to stop, whether it ever had to be killed."""
         Path(boot_mark(self.id)).touch(exist_ok=False)
 
     def add_older(self, project: Project) -> None:
@@ -162,8 +160,8 @@ class Sandbox:
             self.use(self.newer)
 
     def use(self, release: Release) -> None:
-        """From now on, containers are made of this release. Those that exist stay, and so does their data."""
-        self.project, self._copy, self.storage = release.project, release.copy, release.storage
+        super().use(release)
+        self._copy = release.copy
 
     def _raise_firewall(self) -> None:
         """Before any pull or build, which would be in vain on a kernel that lacks a part of it."""
@@ -232,7 +230,7 @@ class Sandbox:
 
     def _compose(self, document: Mapping[str, Any], *words: str, timeout_s: float = math.inf) -> str:
         """Run Compose on the copy. Returns the end of its output if it fails."""
-        file, log = self.directory / "compose.yaml", self.directory / "compose.log"
+        file, log = self.directory / "compose.yaml", self.directory / COMPOSE_LOG
         # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
         state_dir.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
@@ -250,7 +248,11 @@ class Sandbox:
             return f"Compose was still waiting after {timeout_s:g} s"
         if code == 0:
             return ""
-        return self.project.redact(tail(log, 8)) or f"Compose exited with {code}"
+        return self._compose_output() or f"Compose exited with {code}"
+
+    def _compose_output(self) -> str:
+        """The end of what Compose has printed last."""
+        return self.project.redact(tail(self.directory / COMPOSE_LOG, 8))
 
     def _await_exit(self, process: subprocess.Popen[bytes], command: str, timeout_s: float) -> int | None:
         """Wait for Compose, and say now and then that it runs. Returns its exit code; None if it takes too long."""
@@ -263,17 +265,12 @@ class Sandbox:
             self.sleep(0.05)
         return code
 
-    def sleep(self, seconds: float) -> None:
-        """Raises :class:`Interrupted` as soon as the copy is told to stop."""
-        if self.stop.wait(seconds):
-            raise Interrupted(self.stop.reason)
-
     def reset(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False) -> None:
-        """Remove the containers and make new data. From now on, some services have other ``commands``."""
         removal.clear(self.api, self.host, self.id)
         self._commands = commands
         self._disks.clear()
         self._copied.clear()
+        self._checks.clear()
         for name in ("disks", "files"):
             (self.directory / name).mkdir(exist_ok=True)
         if self._copy.backup and not keeps_backup:
@@ -286,7 +283,7 @@ class Sandbox:
         """Make the copies and disks that the present release needs, and that do not exist yet."""
         for source, target in self.storage.copies.items():
             if source not in self._copied:
-                self.host.call("copy_tree", source=for_agent(source), target=str(target), **_copying())
+                self.host.call("copy_tree", source=for_agent(source), target=str(target), **self._copying(source))
                 self._copied.add(source)
         for volume in self.storage.disks:
             if volume not in self._disks:
@@ -298,8 +295,15 @@ class Sandbox:
     def new_disk(self, volume: str) -> Disk:
         """A disk with what the volume holds at first."""
         image = str(self.directory / "disks" / f"{next(self._disk_numbers)}.img")
-        source = for_agent(self.storage.disks[volume])
-        return Disk(image, self.host.call("make_volume", image=image, size=DISK_BYTES, source=source, **_copying()))
+        source = self.storage.disks[volume]
+        options = {"image": image, "size": DISK_BYTES, "source": for_agent(source), **self._copying(source)}
+        return Disk(image, self.host.call("make_volume", **options))
+
+    def _copying(self, source: str) -> dict[str, Any]:
+        """The arguments with which the agent copies a bind mount."""
+        # A project may mount the user's home, and with it these very copies.
+        leave_out = for_agent(str(state_dir.home()))
+        return {"leave_out": leave_out, "only": self.storage.remains.get(source), "timeout_s": COPY_S}
 
     def use_disk(self, volume: str, disk: Disk) -> None:
         """Let a volume that no container has mounted lie on another disk."""
@@ -316,12 +320,10 @@ class Sandbox:
         return self._disks[volume].device
 
     def save_disk(self, volume: str) -> None:
-        """Keep the present state of a volume whose containers are stopped."""
         image, device = self._disks[volume]
         self.host.call("copy_image", source=image, target=image + SAVED, device=device, timeout_s=COPY_S)
 
     def restore_disk(self, volume: str) -> None:
-        """Put a volume whose containers are stopped back to the state of :meth:`save_disk`."""
         image, device = self._disks[volume]
         self.host.call("copy_image", source=image + SAVED, target=image, device=device, timeout_s=COPY_S)
 
@@ -346,7 +348,6 @@ class Sandbox:
         return document
 
     def up(self, services: Sequence[str]) -> None:
-        """Create and start the containers of some services, without waiting for anything."""
         self._provide_data()
         document = self._document()
         for name in services:
@@ -355,14 +356,19 @@ class Sandbox:
         self._up(document, services, "--detach")
         self._check_boot_mark()
 
-    def run_shell(self, service: str, command: str, user: str | None, timeout_s: float) -> str:
-        """Run a command in a service's container, or in a new one. Returns the end of its output if it fails."""
+    def run_shell(self, service: str, command: str, user: str | None, timeout_s: float) -> tuple[bool, str]:
         options = ["-T", *([f"--user={user}"] if user else [])]
         if service in self.running():
             words = ["exec", *options, service, "sh", "-c", command]
         else:
             words = ["run", "--rm", "--no-deps", "--entrypoint=sh", *options, service, "-c", command]
-        return self._compose(self._document(), *words, timeout_s=timeout_s)
+        if why := self._compose(self._document(), *words, timeout_s=timeout_s):
+            return False, why
+        return True, self._compose_output()
+
+    def has_shell(self, service: str) -> bool:
+        with engine_errors():
+            return single.has_shell(self.api, self._copy.image_of(service), {PROJECT: self.id})
 
     def _create_replicas(self, document: dict[str, Any], name: str) -> None:
         """Compose gives all replicas the same volumes, so those with disks of their own are created one by one."""
@@ -377,7 +383,7 @@ class Sandbox:
         for hook in self.project.services[name].get("pre_start") or ():
             if name not in self.containers():
                 self._up(document, [name], "--no-start")
-            with_hook = self._copy.for_pre_start(document, name, hook, self.containers()[name][0]["Id"])
+            with_hook = self._copy.for_pre_start(document, name, hook, self.containers()[name][0].id)
             if why := self._compose(with_hook, "run", "--rm", "--no-deps", "-T", PRE_START, timeout_s=START_S):
                 raise PreStartFailed("its pre_start hook has failed", hint=why)
 
@@ -393,33 +399,33 @@ class Sandbox:
             raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
 
     def down(self, waves: Sequence[Sequence[str]]) -> None:
-        """Stop services wave by wave, and remove all that ``compose down`` and ``up`` would not bring back."""
-        containers = self.containers()
+        containers = list(each_container(self.containers()))
         for wave in waves:
             self._stop_with_hooks(wave)
-            self.stop_containers([entry for entry in each_container(containers) if entry[0] in wave])
-        self.remove_containers([container for _, container in each_container(containers)])
+            self.stop_containers([container for container in containers if container.service in wave])
+        self.remove_containers(containers)
         for volume in self.storage.anonymous_disks:
             engine.remove(self.api.remove_volume, f"{self.id}_{volume}", force=True)
             self.use_disk(volume, self.new_disk(volume))
 
-    def stop_containers(self, containers: Sequence[tuple[str, Inspected]]) -> set[str]:
-        """Stop containers, each with its service, as Docker does. Returns the services that had to be killed."""
-        running = [entry for entry in containers if entry[1]["State"]["Running"]]
-        kills = engine.at_once(partial(stop_or_kill, self.api), [container for _, container in running])
-        killed = {name for (name, _), was_killed in zip(running, kills, strict=True) if was_killed}
-        for name, _ in running:
-            self.stops[name] = self.stops.get(name, False) or name in killed
-        return killed
+    def start(self, container: Container) -> None:
+        with engine_errors():
+            self.api.start(container.id)
 
-    def remove_containers(self, containers: Sequence[Inspected]) -> None:
+    def _stop_or_kill(self, containers: Sequence[Container]) -> list[Container]:
+        with engine_errors():
+            kills = engine.at_once(partial(single.stop_or_kill, self.api), [container.id for container in containers])
+        return list(itertools.compress(containers, kills))
+
+    def remove_containers(self, containers: Collection[Container]) -> None:
         for container in containers:
-            engine.remove(self.api.remove_container, container["Id"], force=True, v=True)
+            engine.remove(self.api.remove_container, container.id, force=True, v=True)
 
     def _check_boot_mark(self) -> None:
         """Refuse a Compose that has told Docker to create a missing boot mark. Its versions differ in that."""
         for container, *_ in self.containers().values():
-            mounts = {mount.get("Source"): mount for mount in container["HostConfig"].get("Mounts") or ()}
+            settings = self._inspected[container.id]["HostConfig"]
+            mounts = {mount.get("Source"): mount for mount in settings.get("Mounts") or ()}
             mark = mounts.get(boot_mark(self.id))
             if mark is None or mark.get("BindOptions", {}).get("CreateMountpoint"):
                 raise InputError(
@@ -427,83 +433,76 @@ class Sandbox:
                     hint="Install a current version of Compose.",
                 )
 
-    def containers(self) -> dict[str, list[Inspected]]:
-        """The containers of each service."""
-        found: dict[str, list[Inspected]] = {}
+    def containers(self) -> dict[str, list[Container]]:
+        by_service: dict[str, list[Container]] = {}
         ours = self.api.containers(all=True, filters={"label": [f"{PROJECT}={self.id}", f"{ONE_OFF}=False"]})
-        for container in sorted(map(self.api.inspect_container, ours), key=itemgetter("Name")):
-            found.setdefault(container["Config"]["Labels"][SERVICE], []).append(container)
-        return found
+        for inspected in sorted(map(self.api.inspect_container, ours), key=itemgetter("Name")):
+            container = container_of(inspected)
+            self._inspected[container.id] = inspected
+            by_service.setdefault(container.service, []).append(container)
+        return by_service
 
     def has_containers(self, service: str) -> bool:
         labels = [f"{PROJECT}={self.id}", f"{SERVICE}={service}", f"{ONE_OFF}=False"]
         return bool(self.api.containers(all=True, quiet=True, filters={"label": labels}))
 
-    def running(self) -> dict[str, list[Inspected]]:
-        """The containers of each service whose first one runs."""
-        return {name: found for name, found in self.containers().items() if found[0]["State"]["Running"]}
-
-    def trouble_of(self, service: str, container: Inspected) -> str:
-        """Why a container is not ready; empty if it is, or if it is a job that has succeeded."""
-        status, code = container["State"]["Status"], container["State"]["ExitCode"]
-        if status == "exited" and code == 0:
-            return ""
-        if status != "running":
-            return f"its container is {status} (exit code {code})"
-        pause_s = client_of(self.kind_by_image(service)).recheck_s
-        check = self._checks.setdefault(container["Id"], OnDemandCheck(self.api, pause_s)).result(container)
-        return "" if check is None else check.trouble
-
-    def why_not_serving(self, service: str, container: Inspected, port: int) -> str:
-        """Like :meth:`trouble_of`, for a service that keeps running, and listens on ``port`` unless that is 0."""
-        if trouble := self.trouble_of(service, container):
-            return trouble
-        if not container["State"]["Running"]:
-            return "it has exited"
-        if port and port not in sockets.listening(container["State"]["Pid"]):
-            return "it does not listen"
-        return ""
-
-    def kind_by_image(self, service: str) -> str:
-        return kind_by_image(self.project.services[service].get("image", ""))
+    def _health_of(self, container: Container) -> Trouble | None:
+        pause_s = client_of(self.kind_by_image(container.service)).recheck_s
+        on_demand = self._checks.setdefault(container.id, OnDemandCheck(self.api, pause_s))
+        check = on_demand.result(self._inspected[container.id])
+        return None if check is None else trouble_in(check)
 
     def execute(self, service: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
-        """Run a command in a service's first container. Returns its exit code and output; raises ``TimeoutError``."""
         try:
-            return begin_command(self.api, self.containers()[service][0]["Id"], argv).result(timeout_s)
+            return begin_command(self.api, self.containers()[service][0].id, argv).result(timeout_s)
         except RuntimeFailed as error:
             return 1, str(error)
 
     def output(self, service: str, lines: int = LOG_LINES) -> str:
-        """The end of what a service has printed, without the project's secrets."""
-        output = self.api.logs(self.containers()[service][0]["Id"], tail=lines).decode(errors="replace")
+        output = self.api.logs(self.containers()[service][0].id, tail=lines).decode(errors="replace")
         return self.project.redact(output)
 
-    def log_tail(self, service: str, lines: int = 5) -> str:
-        """The last lines of a service's output, for a message."""
-        distinct_lines = dict.fromkeys(self.output(service, lines).splitlines())
-        return "\n".join(f"{service} | {line[:300]}" for line in distinct_lines)
-
     def sync(self) -> None:
-        """Write the volumes to disk. A power cut would else hit files that in production are months old."""
-        for service, container in each_container(self.containers()):
-            if not container["State"]["Pid"]:
+        for container in each_container(self.containers()):
+            if not container.process:
                 continue
-            for path in set(self.storage.disks_of(service)).intersection(mount_points(container)):
+            for path in set(self.storage.disks_of(container.service)).intersection(self.mount_points(container)):
                 self.host.call("sync_volume", path=root_of(container) + path)
 
-    def services_by_address(self) -> dict[str, str]:
-        services = {}
-        for name, container in each_container(self.containers()):
-            for address in networks_of(container).values():
-                services[address] = name
-        return services
+    def mount_points(self, container: Container) -> list[str]:
+        # A path through a link, such as /var/run, would lead the agent to the host's directory instead.
+        real = {mount.point for mount in mounts_of(container.process)}
+        return [mount.path for mount in container.mounts if mount.path in real]
+
+    def files(self, container: Container, path: str, since_wall_s: float) -> list[StoredFile]:
+        root = root_of(container) + path
+        try:
+            found = self.host.call("written_files", root=root, wall_s=since_wall_s, files_max=LISTED_FILES_MAX)
+        except HostError:
+            if self.api.inspect_container(container.id)["State"]["Pid"] == container.process:
+                raise
+            return []  # it has ended meanwhile
+        return [StoredFile(path + below, size, is_sqlite) for below, size, is_sqlite in found]
+
+    def read_file(self, container: Container, path: str, length: int) -> bytes:
+        return b64decode(self.host.call("read_file", path=f"{root_of(container)}/{path}", offset=0, length=length))
+
+    def copy_out(self, container: Container, path: str, target: Path) -> Hashable | None:
+        return single.copy_out(self.api, container.id, path, target)
+
+    def sockets(self, container: Container) -> list[Socket]:
+        return list(sockets.sockets_of(container.process))
+
+    def protocol_at(self, container: Container, port: int) -> str:
+        return sockets.protocol_at(container.address, port)
+
+    def scheme_at(self, container: Container, port: int) -> str:
+        return sockets.scheme_at(container.address, port)
 
     def count_requests(self) -> None:
-        """Begin to count the packets with data that go to the ports on which services listen now."""
         ports = set()
-        for _, container in each_container(self.running()):
-            ports.update(sockets.listening(container["State"]["Pid"]))
+        for container in each_container(self.running()):
+            ports.update(self.listening(container))
         subnets = []
         for network in self.api.networks(filters={"label": f"{PROJECT}={self.id}"}):
             for addresses in network["IPAM"]["Config"]:
@@ -511,47 +510,21 @@ class Sandbox:
                     subnets.append(addresses["Subnet"])
         self.host.call("nft", text=firewall.count_requests(self.id, subnets, ports, self._family))
 
-    def requests(self) -> Counter[tuple[str, str]]:
-        """The packets with data that each service has sent to the ports of each other since :meth:`count_requests`."""
-        counted = self.requests_by_address()
-        services = self.services_by_address()
-        by_link: Counter[tuple[str, str]] = Counter()
-        for (sender, receiver), packets in counted.items():
-            if sender in services and receiver in services and services[sender] != services[receiver]:
-                by_link[services[sender], services[receiver]] += packets
-        return by_link
-
     def requests_by_address(self) -> Counter[tuple[str, str]]:
         return firewall.parse_requests(self.host.call("run", argv=firewall.list_requests(self.id, self._family)))
 
+    def memory_bytes(self) -> int:
+        return sum(statistics["memory_stats"].get("usage", 0) for _, statistics in self._statistics())
 
-def _copying() -> dict[str, Any]:
-    """The arguments with which the agent copies a bind mount."""
-    # A project may mount the user's home, and with it these very copies.
-    return {"leave_out": for_agent(str(state_dir.home())), "timeout_s": COPY_S}
+    def processor_seconds(self) -> dict[str, float]:
+        seconds: defaultdict[str, float] = defaultdict(float)
+        for name, statistics in self._statistics():
+            seconds[name] = max(seconds[name], statistics["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9)
+        return seconds
 
+    def _statistics(self) -> Iterator[tuple[str, dict[str, Any]]]:
+        for container in each_container(self.running()):
+            yield container.service, self.api.stats(container.id, stream=False, one_shot=True)
 
-def each_container(by_service: Mapping[str, list[Inspected]]) -> Iterator[tuple[str, Inspected]]:
-    """Each container, with the name of its service."""
-    for name, containers in by_service.items():
-        for container in containers:
-            yield name, container
-
-
-def address_of(container: Inspected) -> str:
-    """A container's address in the first of its networks; empty if it is not running."""
-    return next(iter(networks_of(container).values()), "")
-
-
-def root_of(container: Inspected) -> str:
-    """The path by which the privileged agent sees the files of a running container."""
-    return f"/proc/{container['State']['Pid']}/root"
-
-
-def mount_points(container: Inspected) -> list[str]:
-    """Those of a running container's mounts that can be reached below :func:`root_of`.
-
-    A path through a link, such as /var/run, would lead the agent to the host's directory instead.
-    """
-    real = {mount.point for mount in mounts_of(container["State"]["Pid"])}
-    return sorted(mount["Destination"] for mount in container["Mounts"] if mount["Destination"] in real)
+    def limit_processor(self, container: Container, share: float) -> None:
+        single.limit_processor(self.api, container.id, share)

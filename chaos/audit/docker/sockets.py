@@ -11,8 +11,8 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
 
+from chaos.audit.copy.container import Socket
 from chaos.audit.model.stores import greetings
 from loadgen.clients.base import GET_VERSION, HTTP_HEAD, PING
 
@@ -27,15 +27,6 @@ FIRST_REQUEST_S = 30.0
 GET_ROOT = b"GET /" + HTTP_HEAD + b"\r\n"
 NO_ROUTE = re.compile(rb"HTTP/\S+ 404 .*\r\n\r\n404 page not found", re.DOTALL)
 """Traefik's answer to the scheme for which a port has no router."""
-
-
-class Socket(NamedTuple):
-    """A TCP socket of a container, listening or connected to a peer."""
-
-    listening: bool
-    port: int
-    peer: str
-    peer_port: int
 
 
 def sockets_of(pid: int) -> Iterator[Socket]:
@@ -59,10 +50,6 @@ def _endpoint(text: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address,
     words = [struct.pack("=I", int(word, 16)) for word in re.findall(".{8}", digits)]
     address = ipaddress.ip_address(b"".join(words))
     return getattr(address, "ipv4_mapped", None) or address, int(port, 16)
-
-
-def listening(pid: int) -> list[int]:
-    return sorted({found.port for found in sockets_of(pid) if found.listening})
 
 
 def protocol_at(address: str, port: int) -> str:

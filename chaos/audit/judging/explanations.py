@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from chaos.audit.copy.container import Container
+from chaos.audit.judging.ending import Symptom
+from chaos.audit.judging.errors import is_redirect
 from chaos.audit.model.layout import Layout
 from chaos.audit.model.purposes import CACHE_LABEL
-from chaos.audit.planning.series import RECREATE, UNREACHABLE, Experiment
-from chaos.machines.docker.sharing import Inspected
+from chaos.audit.planning.series import OF_THE_DISK, RECREATE, UNREACHABLE, Experiment
+from chaos.systems.troubles import Cause
 from reports.audit.result import WITHOUT_FAULT
 from reports.rundir.logs import COLOUR, shape_of
 
@@ -28,7 +31,7 @@ information."""
 
 
 def log_excerpt(
-    logs: Mapping[str, str], services: Iterable[str], usual: Container[str] = (), *, or_else_the_end: bool = False
+    logs: Mapping[str, str], services: Iterable[str], usual: Collection[str] = (), *, or_else_the_end: bool = False
 ) -> str:
     """The telling lines of some services, in their order, without those whose shape is ``usual``.
 
@@ -46,7 +49,11 @@ def log_excerpt(
 
 def usual_shapes(output: str) -> frozenset[str]:
     """For :func:`log_excerpt`, from what a service has printed without a fault."""
-    return frozenset(map(shape_of, _alarming(_lines_of(output))))
+    return frozenset(map(shape_of, alarming_lines(output)))
+
+
+def alarming_lines(output: str) -> list[str]:
+    return _alarming(_lines_of(output))
 
 
 def _lines_of(output: str) -> list[str]:
@@ -80,7 +87,7 @@ class Case(NamedTuple):
 
     kind: str
     service: str
-    what: str
+    symptom: Symptom | None
     log: str
     experiment: Experiment
     has_restart_policy: bool
@@ -110,7 +117,7 @@ def remedy_for(case: Case, layout: Layout) -> str:
         if store is not None and store.purpose and not store.is_queue:
             remedy += f" If {case.service} is only a cache, label it {CACHE_LABEL}=true."
         return remedy.strip()
-    if case.kind == "recovery" and re.search(r"HTTP 3\d\d to ", case.what):
+    if case.symptom is not None and is_redirect(case.symptom.error):
         return "If that is an installer, keep what the setup writes in a named volume, and sync it."
     if case.kind == "recovery" and len(layout.services) == 1:
         return ""  # the usual one is about its callers
@@ -131,14 +138,17 @@ REMEDIES_WITHOUT_FAULT = {
     "loss": "Look for writes that overwrite each other, and for errors that are ignored.",
     "duplicate": "Store each write once. If the list shows two records of one write, narrow its 'items'.",
 }
-BY_SYMPTOM = {
-    r"takes no jobs|does not poll": "Let the worker connect again after an error, or exit so that it is restarted.",
-    r"s to come back": "Shorten its start, or raise --recovery if that time is acceptable.",
+BY_CAUSE = {
+    Cause.TAKES_NO_JOBS: "Let the worker connect again after an error, or exit so that it is restarted.",
+    Cause.STARTS_SLOWLY: "Shorten its start, or raise --recovery if that time is acceptable.",
+}
+BY_LOG = {
     r"host not found in upstream": "Let the proxy look names up while it runs: in nginx, a resolver and a variable.",
     r"(?i)already running|running already|\.(pid|lock)\b.*exists": "Hold a lock that the kernel frees, as with flock, "
     "or keep the file on a tmpfs.",
 }
-"""For a service that stays down, by a pattern for the finding or its log."""
+"""For a service that stays down, by a pattern for its log."""
+DAMAGED_FILE = re.compile(r"(?i)corrupt|malformed|truncat|unexpected (end|eof)|EOFError|(decode|parse|syntax) ?error")
 
 
 class Software(NamedTuple):
@@ -188,17 +198,15 @@ SOFTWARE = {
 """Frameworks first: an application's image may also have a proxy."""
 
 
-def software_in(image: str, container: Inspected) -> str:
+def software_in(image: str, container: Container) -> str:
     """The key in ``SOFTWARE`` of what a container runs; empty for anything else."""
     # Later arguments may name other services.
-    arguments = (container["Args"] or [])[:1]
-    program = " ".join([image.rpartition("/")[2], container["Path"], *arguments]).lower()
+    program = " ".join([image.rpartition("/")[2], *container.argv[:2]]).lower()
     for name, software in SOFTWARE.items():
         if re.search(rf"\b({software.program})(?![a-z])", program):
             return name
     # Second, because services often share their variables.
-    variables = {entry.partition("=")[0] for entry in container["Config"].get("Env") or ()}
-    return next((name for name, software in SOFTWARE.items() if software.variable in variables), "")
+    return next((name for name, software in SOFTWARE.items() if software.variable in container.variables), "")
 
 
 def _callers(case: Case, layout: Layout) -> dict[str, str]:
@@ -228,13 +236,17 @@ def is_minor(case: Case, layout: Layout) -> bool:
 
 
 def _for_down(case: Case) -> str:
-    for pattern, remedy in BY_SYMPTOM.items():
-        if re.search(pattern, f"{case.what}\n{case.log}"):
+    cause = case.symptom.trouble.cause if case.symptom and case.symptom.trouble else None
+    if cause in BY_CAUSE:
+        return BY_CAUSE[cause]
+    for pattern, remedy in BY_LOG.items():
+        if re.search(pattern, case.log):
             return remedy
-    if "has exited" in case.what and not case.has_restart_policy:
-        return f"Give {case.service} 'restart: unless-stopped', or let it wait for what it needs."
-    if case.experiment.service == case.service and case.experiment.fault in ("power-off", "disk-full"):
+    is_disk_fault = case.experiment.service == case.service and case.experiment.fault in OF_THE_DISK
+    if is_disk_fault and DAMAGED_FILE.search(case.log):
         return "Write a file under another name, sync it, and then rename it."
+    if cause is Cause.NOT_RUNNING and not case.has_restart_policy:
+        return f"Give {case.service} 'restart: unless-stopped', or let it wait for what it needs."
     return ""
 
 

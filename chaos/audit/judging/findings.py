@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from blackstart.excuses import Excuse
-from chaos.audit.judging import explanations
-from chaos.audit.judging.analysis import LASTING, Analysis, Suspect
-from chaos.audit.judging.observations import Record, records_of, too_few_writes, unchecked_writes, without_a_list
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging import excuses, explanations
+from chaos.audit.judging.analysis import Analysis
+from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.records import Record, open_doubt, records_of, too_few_writes, unchecked_writes, without_a_list
+from chaos.audit.judging.suspects import LASTING, Suspect
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import Experiment
 from reports.audit.result import Audit, Finding, Outcome, Untested
@@ -39,11 +39,15 @@ class Findings:
         outcome.evidence = dict(sum((Counter(play.evidence) for play in usable), Counter[str]()))
         for play in usable:
             outcome.excused += play.excused
-            self._result.untested += [gap for gap in play.untested if gap not in self._result.untested]
+            for gap in play.untested:
+                self._result.leave_untested(gap)
+        if doubt := open_doubt(plays):
+            self._result.leave_untested(doubt)
+        else:
+            outcome.excused += [excused for play in usable if play.doubt for excused in play.doubt.excused]
         if why := unchecked_writes(plays) or without_a_list(plays) or self.too_few_writes(plays):
             gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}", blocks=True)
-            if gap not in self._result.untested:
-                self._result.untested.append(gap)
+            self._result.leave_untested(gap)
         new = []
         for record in records:
             if known := self.known(record.best.suspect, experiment):
@@ -80,9 +84,9 @@ class Findings:
             waited_s=round(seen.waited_s),
             retries=[*analysis.retries()],
             settings=list(unsafe_settings(experiment, self._layout)),
-            intact=seen.intact,
-            kept=seen.kept,
-            is_final=seen.is_final,
+            intact=seen.stored.intact,
+            kept=seen.stored.kept,
+            is_final=seen.services.is_final,
             claim=analysis.claim,
             evidence=analysis.evidence,
             tests_journeys=experiment.is_test_of_journeys(self._layout),
@@ -136,7 +140,7 @@ class Findings:
         )
         if finding.seen < finding.plays:
             finding.what += f" It was seen in {record.frequency}."
-        self._explain(finding, play)
+        self._explain(finding, suspect, play)
         # On another copy, the restart of everything may have ended first.
         for earlier in list(self._result.findings):
             if not self._may_include(finding, "restart-all"):
@@ -147,10 +151,10 @@ class Findings:
         self._result.add(finding)
         return finding
 
-    def _explain(self, finding: Finding, play: Analysis) -> None:
+    def _explain(self, finding: Finding, suspect: Suspect, play: Analysis) -> None:
         name = finding.id.split(":")[1]
         restarts = all(service.restart_policy for service in self._result.services if service.name == name)
-        case = explanations.Case(finding.kind, name, finding.what, "", play.experiment, restarts)
+        case = explanations.Case(finding.kind, name, suspect.symptom, "", play.experiment, restarts)
         services = explanations.services_to_quote(case, self._layout)
         usual: set[str] = set()
         if finding.kind != "ephemeral":  # there, that a service starts as it did the first time is the very point
@@ -199,5 +203,5 @@ def _still_open(record: Record) -> Untested:
     """The gap for a suspect that is neither confirmed nor cleared."""
     suspect = record.best.suspect
     why = f"seen in {record.frequency}, which is not conclusive: {suspect.what}"
-    excused = (Excuse.SEEN_ONCE.of(suspect.what),) if suspect.conclusive else ()
+    excused = excuses.ruling_on_unconfirmed(suspect).record(suspect.what)
     return Untested(f"untested:{suspect.id}", why, blocks=True, excused=excused)

@@ -13,7 +13,8 @@ from blackstart.errors import InputError
 from loadgen.journey.answers import Answer
 from loadgen.journey.generators.specification import Specification
 from loadgen.journey.session import REDIRECTS, REDIRECTS_MAX
-from loadgen.journey.site import Failed, Outgoing, Site
+from loadgen.journey.site import Failed, Outgoing
+from loadgen.journey.transport import Transport
 from loadgen.ports import is_localhost
 from loadgen.recorder import Orders
 
@@ -53,8 +54,8 @@ class Browser:
     ``own_names`` are what the copy's services call themselves.
     """
 
-    def __init__(self, orders: Orders, own_names: Collection[str]) -> None:
-        self._site = Site(lambda: orders)
+    def __init__(self, transport: Transport, orders: Orders, own_names: Collection[str]) -> None:
+        self._site = transport.site(lambda: orders)
         self._ports = orders.ports.keys()
         self._own_names = {name.lower() for name in (*own_names, *orders.aliases)}
         self._answers: dict[str, Answer | None] = {}

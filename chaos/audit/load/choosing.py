@@ -7,14 +7,13 @@ from typing import Literal, NamedTuple
 
 from chaos.audit.load.browsing import origin_of
 from chaos.audit.load.reach import Use
-from chaos.audit.model.layout import ROUTE_RATE, Link
+from chaos.audit.model.layout import ROUTE_RATE, WRITE_RATE_MAX, Link
 
 PAGES_MORE = 2
 """Beyond those that reach a link which no other route does."""
 PAGE_MAX_S = 0.5
 BUSY_SHARE, BUSY_SHARE_WRITING = 0.3, 0.6
 """Of its time, a single worker would spend so much on the load. It can then work off the backlog of a fault."""
-WRITE_RATE_MAX = 50.0
 
 
 class Candidate(NamedTuple):

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import re
-import time
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from blackstart.errors import InputError
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import PATIENCE_S
-from chaos.audit.docker import sockets
-from chaos.audit.docker.sandbox import Sandbox, address_of
 from chaos.audit.load import entries
 from chaos.audit.load.browsing import Browser, is_repeatable, origin_of, without_query
 from chaos.audit.load.choosing import Candidate
@@ -19,7 +17,6 @@ from chaos.audit.load.requesting import POLL_S, await_urls, errors_at, orders_fo
 from chaos.audit.load.traffic import with_openapi
 from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning.gaps import NEEDS_A_LOGIN, Gap, of_route
-from chaos.machines.docker.sharing import Inspected
 from loadgen.journey.generators.specification import Specification
 from loadgen.ports import host_and_port
 from loadgen.urls import routes_of
@@ -55,13 +52,12 @@ class RouteFinder:
 
     def find(self) -> None:
         """Raises :class:`InputError` if it is not clear where the load goes."""
-        self._find_roots()
         # Some servers listen long before they answer.
-        deadline = time.monotonic() + PATIENCE_S
-        while self.traffic.host == "/" and not self._roots and time.monotonic() < deadline:
-            self._sandbox.say("waiting for a port to speak HTTP")
-            self._sandbox.sleep(POLL_S)
+        for _ in self._sandbox.attempts(PATIENCE_S, POLL_S):
             self._find_roots()
+            if self._roots or self.traffic.host != "/":
+                break
+            self._sandbox.say("waiting for a port to speak HTTP")
         wanted = self.traffic
         if wanted.locustfile:
             if not self._roots and wanted.services().isdisjoint(self._running):
@@ -96,7 +92,7 @@ class RouteFinder:
             return []
         by_scheme: dict[str, list[int]] = {"https": [], "http": [], "": []}
         for port in filter(None, dict.fromkeys(ports)):
-            by_scheme[sockets.scheme_at(address_of(self._running[name][0]), port)].append(port)
+            by_scheme[self._sandbox.scheme_at(self._running[name][0], port)].append(port)
         scheme = "https" if by_scheme["https"] else "http"
         return [self._url(scheme, name, port, path) for port in by_scheme[scheme]]
 
@@ -130,7 +126,7 @@ class RouteFinder:
         return origins[0] + url
 
     def _browser(self) -> Browser:
-        return Browser(orders_for(self._sandbox, self.traffic), self._services)
+        return Browser(self._sandbox.transport, orders_for(self._sandbox, self.traffic), self._services)
 
     def _keep_what_works(self, urls: list[str]) -> None:
         errors = await_urls(self._sandbox, self.traffic, urls)
@@ -179,7 +175,7 @@ class RouteFinder:
     def _health_urls(self) -> list[str]:
         urls = []
         for name, service in self._services.items():
-            found = LOCAL_URL.search(_health_check_of(self._running[name][0]))
+            found = LOCAL_URL.search(" ".join(self._running[name][0].health_check))
             if found and service.store is None:
                 scheme, port, path = found.groups()
                 scheme = scheme or "http"
@@ -204,7 +200,3 @@ class RouteFinder:
             if unused := len(gaps) - len(guessed) + len(errors):
                 why = f"{counted(unused, 'operation')} of the OpenAPI file at {origin} cannot be used without help"
                 self.gaps.append(Gap("openapi", f"{why}; --openapi says why", is_optional=True))
-
-
-def _health_check_of(container: Inspected) -> str:
-    return " ".join((container["Config"].get("Healthcheck") or {}).get("Test") or ())

@@ -13,16 +13,16 @@ from msgspec import structs
 
 from blackstart import Node
 from blackstart.errors import Deviation, InputError
-from chaos.audit.docker.sandbox import Sandbox, address_of
+from chaos.audit.copy.container import Container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
-from chaos.machines.docker.sharing import Inspected
 from loadgen.journey import file
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
 from loadgen.journey.session import ONE_SESSION
-from loadgen.journey.site import Failed, Site
+from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
 from loadgen.recorder import Orders
 from loadgen.workloads.journey import Written
@@ -66,9 +66,9 @@ class Trials:
         return structs.replace(orders, nodes=[node], ports=dict.fromkeys(orders.ports, f"{node.role}:{port}"))
 
     @contextmanager
-    def aimed_at(self, service: str, container: Inspected, port: int) -> Iterator[None]:
+    def aimed_at(self, container: Container, port: int) -> Iterator[None]:
         """Within the block, all requests go to one container, past any balancer."""
-        self._aim = Node(service, address_of(container), "", role_of(service)), port
+        self._aim = Node(container.service, container.address, "", role_of(container.service)), port
         try:
             yield
         finally:
@@ -91,7 +91,7 @@ class Trials:
         kept = {}
         for name, text in traffic.journeys.items():
             self._sandbox.say(f"trying {name}")
-            trial = Trial(name, file.parse(text, name, os.environ), Site(self._orders))
+            trial = Trial(name, file.parse(text, name, os.environ), self._sandbox.transport.site(self._orders))
             try:
                 trial.prove(partial(self._execute, traffic))
             except Doubled as why:

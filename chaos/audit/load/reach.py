@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Mapping
 from statistics import median
 from typing import NamedTuple
 
-from chaos.audit.docker.sandbox import Sandbox
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model.layout import Link
+from reports.rundir.clock import boot_s
 
 IDLE_S = 2.0
 TIMES = 5
@@ -41,16 +41,16 @@ class Reach:
 
     def of(self, request: Callable[[], object], times: int = TIMES, afterwards_s: float = 0.0) -> Use:
         """``afterwards_s`` is for work in the background."""
-        began_s = time.monotonic()
+        began_s = boot_s()
         before = self._sandbox.requests()
         took_s: list[float] = []
         while len(took_s) < 2 or (len(took_s) < times and sum(took_s) < TIME_MAX_S):
-            sent_s = time.monotonic()
+            sent_s = boot_s()
             request()
-            took_s.append(time.monotonic() - sent_s)
+            took_s.append(boot_s() - sent_s)
         self._sandbox.sleep(afterwards_s)
         counted = self._sandbox.requests() - before
-        elapsed_s = time.monotonic() - began_s
+        elapsed_s = boot_s() - began_s
         added = {link: packets - self.idle.get(link, 0.0) * elapsed_s for link, packets in counted.items()}
         return Use(links_used(added, len(took_s), self._stores), median(took_s))
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
-from functools import partial
 
 from blackstart import Node
+from blackstart._shared import timekeeping
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import PATIENCE_S
-from chaos.audit.docker.sandbox import Sandbox, address_of
+from chaos.audit.judging.errors import is_client_error
 from chaos.audit.model.layout import Traffic, role_of
-from chaos.machines.docker import engine
 from loadgen import urls
 from loadgen.recorder import Orders
 
@@ -20,26 +19,34 @@ PAGE_TRIALS = 3
 
 def orders_for(sandbox: Sandbox, traffic: Traffic) -> Orders:
     """They hold until a container starts again, and may get another address."""
-    nodes = [Node(name, address_of(first), "", role_of(name)) for name, (first, *_) in sandbox.running().items()]
+    nodes = [Node(name, first.address, "", role_of(name)) for name, (first, *_) in sandbox.running().items()]
     return Orders(run="", nodes=nodes, ports=traffic.destinations(), aliases=list(traffic.aliases), host=traffic.host)
+
+
+def _replies(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, urls.Reply]:
+    """Request each URL once."""
+    if not wanted:
+        return {}
+    orders = orders_for(sandbox, traffic)
+    replies = timekeeping.at_once(lambda url: sandbox.transport.reply_to(url, orders), wanted)
+    return dict(zip(wanted, replies, strict=True))
 
 
 def errors_at(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
     """Request each URL once, and return the errors of those that do not work."""
-    results = engine.at_once(partial(urls.get, orders=orders_for(sandbox, traffic)), wanted)
-    return {url: error for url, error in zip(wanted, results, strict=True) if error}
+    return {url: reply.error for url, reply in _replies(sandbox, traffic, wanted).items() if reply.error}
 
 
 def await_urls(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
-    """Wait until the URLs work; return the errors of those that do not."""
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        errors = errors_at(sandbox, traffic, wanted)
+    """Wait until each URL has worked once; return the errors of those that have not."""
+    errors = dict.fromkeys(wanted, "")
+    for _ in sandbox.attempts(PATIENCE_S, POLL_S):
+        errors = errors_at(sandbox, traffic, list(errors))
         # A client error is the application's own answer, which waiting does not change.
-        if all(error.startswith("HTTP 4") for error in errors.values()) or time.monotonic() > deadline:
-            return errors
+        if all(map(is_client_error, errors.values())):
+            break
         sandbox.say("waiting for the routes to answer")
-        sandbox.sleep(POLL_S)
+    return errors
 
 
 def await_load(sandbox: Sandbox, traffic: Traffic) -> dict[str, str]:
@@ -51,10 +58,7 @@ def await_load(sandbox: Sandbox, traffic: Traffic) -> dict[str, str]:
 
 def redirects_at(sandbox: Sandbox, traffic: Traffic, wanted: Sequence[str]) -> dict[str, str]:
     """Request each URL once, and return the answers of those that redirect."""
-    if not wanted:
-        return {}
-    replies = engine.at_once(partial(urls.reply_to, orders=orders_for(sandbox, traffic)), wanted)
-    return {url: reply.redirect for url, reply in zip(wanted, replies, strict=True) if reply.redirect}
+    return {url: reply.redirect for url, reply in _replies(sandbox, traffic, wanted).items() if reply.redirect}
 
 
 def pages_of(sandbox: Sandbox, traffic: Traffic) -> list[str]:
@@ -68,11 +72,11 @@ def pages_of(sandbox: Sandbox, traffic: Traffic) -> list[str]:
 
 def await_pages(sandbox: Sandbox, traffic: Traffic, pages: Sequence[str]) -> dict[str, str]:
     """Wait until URLs no longer redirect, as they may during a start. Returns the lasting redirects by route."""
-    deadline = time.monotonic() + PATIENCE_S
-    redirects = redirects_at(sandbox, traffic, pages)
-    while redirects and time.monotonic() < deadline:
-        sandbox.say("waiting for the routes to stop redirecting")
-        sandbox.sleep(POLL_S)
+    redirects = dict.fromkeys(pages, "")
+    for _ in sandbox.attempts(PATIENCE_S, POLL_S):
         redirects = redirects_at(sandbox, traffic, list(redirects))
+        if not redirects:
+            break
+        sandbox.say("waiting for the routes to stop redirecting")
     routes = urls.routes_of(list(traffic.urls))
     return {route: redirects[url] for route, url in routes.items() if url in redirects}

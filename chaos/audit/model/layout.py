@@ -12,12 +12,14 @@ from chaos.audit.model.headcount import Headcount
 from chaos.audit.model.rehearsals import NONE, Rehearsals
 from loadgen.clients.base import Persistence
 from loadgen.journey.file import parse
+from reports.harm.baseline import Requests, percentile_s
 
 Link = tuple[str, str]
 """A service, and one that it calls."""
 Place = tuple[str, str]
 """A service, and the path of one of its volumes."""
 ROUTE_RATE = 5.0
+WRITE_RATE_MAX = 50.0
 LOADED_RATE = 0.4
 """The packets a second that a load adds to a link at least, if it uses it."""
 
@@ -172,8 +174,6 @@ class SurgePlan(NamedTuple):
     held: float
     peak: float
     seconds: float
-    slow_s: float
-    """A longer median latency means overload."""
 
 
 @dataclass
@@ -184,8 +184,8 @@ class Layout:
     traffic: Traffic
     links: dict[Link, float] = field(default_factory=dict)
     """Packets with requests per second, without a fault."""
-    usual_s: dict[str, float] = field(default_factory=dict)
-    """The median latency of each route that works without a fault."""
+    baseline: Requests = field(default_factory=dict)
+    """What became of the requests for each route that works without a fault."""
     availability: float = 1.0
     """Without a fault."""
     write_links: set[Link] = field(default_factory=set)
@@ -217,6 +217,15 @@ class Layout:
     journeys_data: set[Place] = field(default_factory=set)
     """The volumes whose planted loss a journey has noticed. Only of these are the journeys a test."""
     rehearsals: Rehearsals = NONE
+
+    @property
+    def usual_s(self) -> dict[str, float]:
+        """The median latency of each route that works without a fault."""
+        return {route: percentile_s(requests, 0.5) for route, requests in self.baseline.items()}
+
+    def reached(self) -> set[str]:
+        """The services that the load's requests depend on."""
+        return self.traffic.services() | {link[1] for link in self.links if self.is_loaded(link)}
 
     def store_of(self, service: str) -> Store | None:
         """The data store that a service is; None also for a name that is no service."""

@@ -22,7 +22,7 @@ class Gap(NamedTuple):
     """Something that an audit was meant to test and cannot, with the reason."""
 
     what: str
-    why: str
+    fact: str
     experiments: Sequence[Experiment] = ()
     """Those that would test it; none if all would."""
     excuse: Excused | None = None
@@ -31,6 +31,12 @@ class Gap(NamedTuple):
     """Whether it is something that the audit has tried by itself, and that the user has not asked for."""
     response: str = ""
     """The error status of a route that fails without a fault."""
+    advice: str = ""
+    """What to add to the load."""
+
+    @property
+    def why(self) -> str:
+        return f"{self.fact}; {self.advice}" if self.advice else self.fact
 
     def as_untested(self, only: Sequence[str]) -> Untested:
         """It keeps the audit from passing, unless it is excused or ``--only`` leaves out its experiments."""
@@ -46,8 +52,8 @@ class Gap(NamedTuple):
 
 
 def of_route(route: str, url: str, error: str) -> Gap:
-    why = f"GET {url} fails without any fault ({error}); {_advice_for_routes(error)}"
-    return Gap(f"route:{route.removeprefix('GET ')}", why, response=error if error.startswith("HTTP ") else "")
+    fact, response = f"GET {url} fails without any fault ({error})", error if error.startswith("HTTP ") else ""
+    return Gap(f"route:{route.removeprefix('GET ')}", fact, response=response, advice=_advice_for_routes(error))
 
 
 def _advice_for_routes(error: str) -> str:
@@ -68,8 +74,8 @@ def by_cause(gaps: Sequence[Gap], accepted: Collection[str]) -> list[Gap]:
 def _of_routes(group: Sequence[Gap]) -> Gap:
     first, *others = group
     paths = shortened([gap.what.removeprefix("route:") for gap in others])
-    fact, _, advice = first.why.rpartition("; ")
-    return Gap(f"routes:{first.response}", f"{fact}, as {'does' if len(others) == 1 else 'do'} {paths}; {advice}")
+    verb = "does" if len(others) == 1 else "do"
+    return Gap(f"routes:{first.response}", f"{first.fact}, as {verb} {paths}", advice=first.advice)
 
 
 def _on_data(name: str) -> list[Experiment]:
@@ -82,12 +88,13 @@ def _on_process(name: str) -> list[Experiment]:
 
 def of_writes(name: str, store: Store, *, is_pooler: bool) -> Gap:
     """The gap of a store whose lost writes cannot be counted."""
-    why = f"{store.why_no_client}; give a --journey that writes to it"
+    why, advice = store.why_no_client, "give a --journey that writes to it"
     if not store.data:
+        advice = ""
         why = "disk faults need its data on a volume that no other container uses, with no mount below it"
         if store.why_no_client:  # then it may only be unknown where the data is
             why = f"{store.why_no_client}, and {why}"
-    gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name))
+    gap = Gap(f"writes:{name}", f"lost writes of {name} are not counted: {why}", _on_data(name), advice=advice)
     if not store.keeps_data:
         return gap._replace(excuse=Excuse.CACHE.of(f"lost writes of {name} are not counted"))
     if is_pooler:
@@ -116,8 +123,9 @@ def on_volume(name: str) -> list[Experiment]:
 
 
 def of_volume(name: str, path: str, *, is_optional: bool) -> Gap:
-    why = f"what {name} loses of {path} in a power cut is not counted; give a --journey that writes there"
-    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional)
+    why = f"what {name} loses of {path} in a power cut is not counted"
+    advice = "give a --journey that writes there"
+    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional, advice=advice)
 
 
 def of_disposable_volume(name: str, path: str) -> Gap:
@@ -126,10 +134,11 @@ def of_disposable_volume(name: str, path: str) -> Gap:
 
 
 def of_unwritten_volume(name: str, path: str, *, is_optional: bool, is_anonymous: bool) -> Gap:
-    why = f"{name} writes no data to {path} under this load; give a --journey that makes it"
+    why = f"{name} writes no data to {path} under this load"
+    advice = "give a --journey that makes it"
     if is_anonymous:
-        why += ". The volume has no name, so 'down' and 'up' would lose that data"
-    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional)
+        advice += ". The volume has no name, so 'down' and 'up' would lose that data"
+    return Gap(f"volume:{name}:{path}", why, on_volume(name), is_optional=is_optional, advice=advice)
 
 
 def of_anonymous_volume(name: str, path: str) -> Gap:
@@ -164,9 +173,7 @@ def of_budget(left: Sequence[Experiment], layout: Layout) -> Iterator[Untested]:
 
 def of_monitoring(gap: Gap) -> Gap:
     """A gap of Prometheus or Alertmanager. No load reaches them, and no journey could judge their data."""
-    fact, _, advice = gap.why.partition("; ")
-    why = fact if "--journey" in advice else gap.why
-    return gap._replace(why=why, is_optional=True)
+    return gap._replace(advice="", is_optional=True)
 
 
 def advice_for(name: str) -> str:
@@ -187,8 +194,9 @@ def of_load(layout: Layout, declared: Collection[Link]) -> Iterator[Gap]:
         caller, name = link
         if link in layout.consumers | layout.pollers or layout.is_loaded(link):
             continue
-        why = f"{caller} depends on {name}, but does not use it under this load; {advice_for(name)}"
-        gap = Gap(f"link:{caller}:{name}", why, [*_on_process(name), Experiment("cut", name, caller)])
+        why = f"{caller} depends on {name}, but does not use it under this load"
+        experiments = [*_on_process(name), Experiment("cut", name, caller)]
+        gap = Gap(f"link:{caller}:{name}", why, experiments, advice=advice_for(name))
         # It may only start after the other, as a worker does after the web service that migrates the database.
         is_about_order = not _serves(caller, layout) or name in layout.traffic.services()
         yield gap._replace(is_optional=layout.store_of(name) is None and is_about_order)
@@ -198,7 +206,7 @@ def of_load(layout: Layout, declared: Collection[Link]) -> Iterator[Gap]:
     used = {link[1] for link in layout.links if layout.is_loaded(link)}
     for name, service in layout.services.items():
         if service.store is not None and name not in used | idle:
-            yield Gap(f"load:{name}", f"the load does not reach {name}; {advice_for(name)}", _on_process(name))
+            yield Gap(f"load:{name}", f"the load does not reach {name}", _on_process(name), advice=advice_for(name))
 
 
 def _serves(name: str, layout: Layout) -> bool:

@@ -8,12 +8,10 @@ from typing import Any
 
 import yaml
 
-from chaos.audit.judging.analysis import can_hang, is_cache_outage
-from chaos.audit.judging.routes import slow_above_s
-from chaos.audit.load.choosing import WRITE_RATE_MAX
-from chaos.audit.model.layout import Layout, Service, Volume, role_of
+from chaos.audit.model.layout import WRITE_RATE_MAX, Layout, Service, Volume, role_of
 from chaos.audit.model.stores import client_of
 from chaos.audit.planning import rehearsals as rehearsal_playbooks
+from chaos.audit.planning.effects import LIMITS, can_hang, is_cache_outage
 from chaos.audit.planning.rehearsals import REHEARSED
 from chaos.audit.planning.series import RECREATE, Experiment, tiers
 from chaos.engine.records import written
@@ -192,7 +190,7 @@ def _probes(experiment: Experiment, layout: Layout, timeout_s: float) -> list[Do
     if not layout.usual_s:
         return probes
     available = f">= {_least_availability(layout)}"
-    limit_ms = math.ceil(1000 * slow_above_s(max(layout.usual_s.values())))
+    limit_ms = math.ceil(1000 * LIMITS.slow_above_s(max(layout.usual_s.values())))
     probes.append({"name": "available", "query": "availability", "tolerance": available})
     probes.append({"name": "prompt", "query": "latency", "tolerance": f"p50 <= {limit_ms}ms"})
     if can_hang(experiment, layout):

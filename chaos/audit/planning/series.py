@@ -156,7 +156,7 @@ def _on_alerts(layout: Layout) -> Iterator[Experiment]:
     """A service that is dead, and one that hangs, for each that the load reaches."""
     if layout.monitoring is None:
         return
-    reached = layout.traffic.services() | {link[1] for link in layout.links if layout.is_loaded(link)}
+    reached = layout.reached()
     watching = {server["node"] for server in layout.monitoring.servers.values()}
     for name in layout.services:
         if name in reached and role_of(name) not in watching:

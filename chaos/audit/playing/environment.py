@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from chaos.audit.docker.handover import handed_over
 from chaos.audit.playing.runner import Runner
 from chaos.engine.environment import Environment
 from chaos.engine.game import GameDay, Listener
@@ -16,9 +15,15 @@ from chaos.planning.prepare import Prepared
 
 
 class CopyEnvironment(Environment):
-    """The environment that plans and plays game days on a runner's private copy, with a target file that names it."""
+    """The environment that plans and plays game days on a runner's private copy, with a target file that names it.
 
-    def __init__(self, runner: Runner, targets: Path) -> None:
+    ``hand_over`` gives the copy to the players of a drill.
+    """
+
+    def __init__(
+        self, runner: Runner, targets: Path, hand_over: Callable[[], AbstractContextManager[str]] | None = None
+    ) -> None:
+        self._hand_over = hand_over
         self._runner = runner
         self._targets = targets
         self._password: str | None = None
@@ -38,7 +43,7 @@ class CopyEnvironment(Environment):
         return GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
 
     def handed_over(self) -> AbstractContextManager[str]:
-        return handed_over(self._runner.sandbox)
+        return super().handed_over() if self._hand_over is None else self._hand_over()
 
     @property
     def starts_afresh(self) -> bool:

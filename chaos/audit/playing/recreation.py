@@ -6,16 +6,16 @@ It is no game day, because a game day's nodes must stay the same containers.
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import PATIENCE_S, DoesNotStart, Startup
-from chaos.audit.data.files import DATA, File, declared_places, written_files
+from chaos.audit.data.files import DATA, DISPOSABLE, EVER, PRECIOUS, File, declared_places, written_files
 from chaos.audit.data.store_discovery import connect, has_mark, write_mark
-from chaos.audit.docker.sandbox import Sandbox
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load, await_pages, errors_at, pages_of
 from chaos.audit.model.layout import Layout, Store
@@ -23,6 +23,7 @@ from chaos.audit.restarts import Restarts
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import NotRestarted
 from reports.phrases import counted, shortened
+from reports.rundir.clock import boot_s
 
 WRITES = 3
 POLL_S = 0.5
@@ -44,6 +45,7 @@ class Recreation:
         self._layout = layout
         self._waves = waves
         self._seen = Observation()
+        self._stored = self._seen.stored
         self._mark = secrets.token_hex(8)
         self._trials = Trials(sandbox, layout.traffic, timeout_s)
         self._stores: dict[str, Store] = {}
@@ -56,7 +58,7 @@ class Recreation:
         try:
             self._play()
         except DoesNotStart as error:
-            self._seen.down[error.service] = error.trouble
+            self._seen.services.down[error.service] = error.trouble
         except Deviation as error:
             self._seen.trouble = error.message
         for name in self._sandbox.containers():
@@ -66,29 +68,31 @@ class Recreation:
     def _play(self) -> None:
         writes, changed = self._write()
         pages = pages_of(self._sandbox, self._layout.traffic)
-        began_s = time.monotonic()
+        began_s = boot_s()
         self._sandbox.down(self._waves[::-1])
-        self._seen.services_checked = sum(service.replicas for service in self._layout.services.values())
+        self._seen.services.checked = sum(service.replicas for service in self._layout.services.values())
         try:
             Startup(self._sandbox, self._layout).run()
             errors = await_load(self._sandbox, self._layout.traffic)
             self._seen.redirected = await_pages(self._sandbox, self._layout.traffic, pages)
         finally:
-            self._seen.healthy_s = self._seen.ended_s = time.monotonic() - began_s
+            self._seen.ended_s = boot_s() - began_s
+        self._seen.services.changes = {name: [(self._seen.ended_s, True)] for name in self._layout.services}
         self._judge_stores()
         self._judge_files()
         if writes:
             self._judge_journeys(writes, changed)
+            self._judge_uploads(changed)
         else:
             self._doubt_files(changed)
-        if errors and not self._seen.vanished:
-            self._seen.doubts["recovery:recreate"] = f"requests fail afterwards ({next(iter(errors.values()))})"
+        if errors and not self._stored.vanished:
+            self._stored.doubts["recovery:recreate"] = f"requests fail afterwards ({next(iter(errors.values()))})"
 
     def _write(self) -> tuple[int, dict[str, list[File]]]:
         """Write to the stores and with the load. Returns the number of the journeys' writes, and by service the data
         files outside the declared volumes that this has changed."""
         self._trials.proven(self._layout.traffic, [])
-        since_wall_s = time.time()
+        since_wall_s = timekeeping.wall_s()
         for _ in range(WRITES):
             self._trials.write()
         errors_at(self._sandbox, self._layout.traffic, self._layout.traffic.urls)
@@ -122,17 +126,17 @@ class Recreation:
             if self._layout.is_pooler(name):
                 continue  # it has what its database has
             if self._has_mark(name, store):
-                self._seen.kept.append(name)
+                self._stored.kept.append(name)
             else:
-                self._seen.vanished[name] = f"a value that was written to it is gone{self._where(name)}"
+                self._stored.vanished[name] = f"a value that was written to it is gone{self._where(name)}"
 
     def _has_mark(self, name: str, store: Store) -> bool:
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = boot_s() + PATIENCE_S
         while True:
             try:
                 return has_mark(connect(self._sandbox, name, store), self._mark)
             except Exception as error:  # each driver has its own; the store may still be loading its data
-                if time.monotonic() > deadline:
+                if boot_s() > deadline:
                     raise Deviation(self._sandbox.project.redact(f"{name} could not be read: {error}")) from None
             self._sandbox.sleep(POLL_S)
 
@@ -146,34 +150,34 @@ class Recreation:
             if name in self._stores:
                 continue  # a mark has shown more
             what = "its data directory" if self._layout.store_of(name) else "its SQLite database"
-            self._seen.vanished[name] = f"{what} {shortened(paths)} is in no declared volume"
+            self._stored.vanished[name] = f"{what} {shortened(paths)} is in no declared volume"
 
     def _judge_journeys(self, writes: int, changed: dict[str, list[File]]) -> None:
         try:
             lost = self._lost_writes()
         except Failed as error:
-            if not self._seen.vanished:  # which would explain it: the journey's user has gone too
-                self._seen.doubts["recreate"] = self._sandbox.project.redact(
+            if not self._stored.vanished:  # which would explain it: the journey's user has gone too
+                self._stored.doubts["recreate"] = self._sandbox.project.redact(
                     f"the journey cannot read afterwards: {error}"
                 )
             return
         if not lost:
-            self._seen.kept.append("the journeys")
+            self._stored.kept.append("the journeys")
             # What the user has named is safe, so another database may be one that is made again at each start.
-            for name in [name for name in self._seen.vanished if self._layout.store_of(name) is None]:
-                self._seen.doubts[f"ephemeral:{name}"] = f"{name}: {self._seen.vanished.pop(name)}"
+            for name in [name for name in self._stored.vanished if self._layout.store_of(name) is None]:
+                self._stored.doubts[f"ephemeral:{name}"] = f"{name}: {self._stored.vanished.pop(name)}"
             return
         what = f"{lost} of {counted(writes, 'write')} of the journeys cannot be found"
-        if not self._seen.vanished and (culprit := self._loses_writes_when_stopped()):
-            self._seen.lost_at_stop[culprit] = "the latest writes of the journeys cannot be found"
+        if not self._stored.vanished and (culprit := self._loses_writes_when_stopped()):
+            self._stored.lost_at_stop[culprit] = "the latest writes of the journeys cannot be found"
             return
         for name, files in changed.items():
             paths = shortened([file.path for file in files])
-            self._seen.vanished.setdefault(name, f"it writes {paths} outside the declared volumes")
-        for name in self._seen.vanished:
-            self._seen.vanished[name] += f", and {what}"
-        if not self._seen.vanished:
-            self._seen.vanished["all"] = what
+            self._stored.vanished.setdefault(name, f"it writes {paths} outside the declared volumes")
+        for name in self._stored.vanished:
+            self._stored.vanished[name] += f", and {what}"
+        if not self._stored.vanished:
+            self._stored.vanished["all"] = what
 
     def _loses_writes_when_stopped(self) -> str:
         """The first service that does so even with its container, if any. Then no volume is at fault."""
@@ -190,19 +194,35 @@ class Recreation:
 
     def _lost_writes(self) -> int:
         """A proxy says "not found" while its application starts, so a miss counts only after some time."""
-        deadline = time.monotonic() + READING_S
-        while time.monotonic() < deadline:
+        deadline = boot_s() + READING_S
+        while boot_s() < deadline:
             with suppress(Failed):
                 if not self._trials.lost():
                     return 0
-                if self._seen.vanished:
+                if self._stored.vanished:
                     break
             self._sandbox.sleep(POLL_S)
         return self._trials.lost()
 
+    def _judge_uploads(self, changed: dict[str, list[File]]) -> None:
+        """Files that came with the journeys' writes are users' data, also if no journey reads them."""
+        running = self._sandbox.running()
+        for name in changed.keys() & running.keys() - self._stored.vanished.keys():
+            left = {file.path for file in written_files(self._sandbox, running[name][0], EVER, layer=False)}
+            uploads = [file for file in changed[name] if file.place and _is_upload(file)]
+            if lost := [file for file in uploads if file.path not in left]:
+                files = counted(len(lost), "file that came", "files that came")
+                self._stored.vanished[name] = (
+                    f"{files} with the journeys' writes to {lost[0].place}, a volume without a name"
+                )
+
     def _doubt_files(self, changed: dict[str, list[File]]) -> None:
         for name, files in changed.items():
-            if name not in self._seen.vanished:
+            if name not in self._stored.vanished:
                 paths = shortened([file.path for file in files])
                 why = f"{name} writes {paths} outside the declared volumes; a journey would show whether that is data"
-                self._seen.doubts[f"ephemeral:{name}"] = why
+                self._stored.doubts[f"ephemeral:{name}"] = why
+
+
+def _is_upload(file: File) -> bool:
+    return PRECIOUS.search(file.path) is not None and DISPOSABLE.search(file.path) is None

@@ -2,92 +2,63 @@
 
 from __future__ import annotations
 
-import os
 import threading
-import time
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from msgspec import structs
 
-from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError, Interrupted
 from blackstart.nodes import select
+from chaos.audit.copy.container import each_container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import PATIENCE_S, Startup, usual_recovery_s
+from chaos.audit.data.aftermath import Aftermath
 from chaos.audit.data.files import databases_in
 from chaos.audit.data.integrity import Integrity, damage_in, integrity_of
 from chaos.audit.data.log_files import LogFiles
 from chaos.audit.data.volumes import DATABASES_MAX
 from chaos.audit.data.workers import ASKS_WITHIN_S, Workers
-from chaos.audit.docker.sandbox import Sandbox, each_container
-from chaos.audit.judging.routes import Observation, Route
+from chaos.audit.judging.analysis import ending_of
+from chaos.audit.judging.observation import Observation, Services
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load, errors_at, redirects_at
 from chaos.audit.load.traffic import journeys_as_in
+from chaos.audit.load.watching import LoadWatch
 from chaos.audit.model.layout import Layout, Link, Traffic, role_of
 from chaos.audit.model.rehearsals import Rehearsals
 from chaos.audit.planning import playbooks
-from chaos.audit.planning.rehearsals import REHEARSED
 from chaos.audit.planning.series import RECREATE, Experiment
-from chaos.audit.playing.aftermath import Aftermath
-from chaos.audit.playing.evidence import observe, routes_are_well
+from chaos.audit.playing.evidence import observe
+from chaos.audit.playing.listener import Listener
 from chaos.audit.playing.recreation import Recreation
-from chaos.audit.rehearsals.rehearsal import Rehearsal
+from chaos.audit.playing.targets import refuse_other_hosts, targets_on
+from chaos.audit.rehearsals.rehearsal import Rehearsal, Setting
 from chaos.audit.rehearsals.restore import Restore
+from chaos.audit.rehearsals.steps import refuse_steps_without_shell
 from chaos.audit.rehearsals.upgrade import Upgrade
-from chaos.audit.restarts import Restarts
+from chaos.audit.restarts import CHECK_S, Restarts, troubles_of
 from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, following, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.agent.host import HostError
 from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
-from chaos.playbook.questions import ADDRESS, Question
 from chaos.playbook.rehearsals import ON_A_COPY
-from chaos.systems import file
 from chaos.systems.resolve import ResolvedTargets, prepare_external
 from chaos.systems.system import ExternalSystem
+from chaos.systems.troubles import Cause
 from loadgen.journey.trial import Trial
-from loadgen.journey.verification import NotRestarted
 from loadgen.urls import routes_of
+from reports.harm.course import State
 from reports.rehearsals import RESTORE_BACKUP, UPGRADE
-from reports.rundir import Event
 
 PROBES = 3
 OLD_RECHECK_S = 2.0
-
-
-class NamesNoCopy(InputError):
-    """Raised if a target file is for a system that runs already, and not for a private copy."""
-
-
-def targets_on(copy_id: str, path: Path, values: Sequence[str] = ()) -> file.TargetFile:
-    """Read a target file. Raises :class:`InputError` if its faults or its load could miss the copy."""
-    written = file.load(path, Variables(os.environ, {**settings(values), playbooks.PROJECT_VARIABLE: copy_id}))
-    if written.compose != copy_id or written.system:
-        hint = f"Write 'compose: ${{{playbooks.PROJECT_VARIABLE}}}', and no 'system'."
-        raise NamesNoCopy(f"{path} does not name the private copy", hint=hint)
-    if written.load and not (written.load.client or written.load.ports):
-        raise InputError(f"{path}: its load could reach the original", hint="Give it 'ports', as init does.")
-    probes = [node.health for node in written.nodes.values()]
-    for role in written.roles.values():
-        probes += [role.health, role.leader]
-    _refuse_other_hosts(probes, str(path))
-    return written
-
-
-def _refuse_other_hosts(probes: Sequence[Question | None], source: str) -> None:
-    for probe in probes:
-        if probe is None or not probe.http:
-            continue
-        url = urlsplit(probe.http)
-        if url.hostname != ADDRESS:
-            hint = f"Write {ADDRESS} as its host, with the container's own port."
-            raise InputError(f"{source}: a probe of {url.netloc} would not reach the copy", hint=hint)
+NOT_OF_A_START = (Cause.TAKES_NO_JOBS, Cause.TAKES_NO_WRITES, Cause.CHECK_TIMES_OUT)
+"""The troubles that the end of a slow start would not be seen to mend."""
 
 
 def _with_rechecks(prepared: Prepared) -> Prepared:
@@ -107,6 +78,7 @@ class Runner:
     def __init__(self, sandbox: Sandbox, directory: Path, timeout_s: float, newer: Layout | None = None) -> None:
         """If the copy is in its older release, ``newer`` is the layout of the working tree."""
         self._newer = newer
+        self._release = sandbox.older if newer and sandbox.older else sandbox.newer
         self.sandbox = sandbox
         self.directory = directory
         self.timeout_s = timeout_s
@@ -121,6 +93,7 @@ class Runner:
 
     def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
         """Start the copy with new containers and new data, and with other ``commands`` for some services."""
+        self.sandbox.use(self._release)  # a restore has left it without some of its files
         self.sandbox.reset(commands or {})
         startup = Startup(self.sandbox, self.layout if self.layout.services else None)
         startup.run()
@@ -132,7 +105,7 @@ class Runner:
         self.start(commands)
         await_load(self.sandbox, self.layout.traffic)
         self.is_fresh = True
-        self._idle_workers(PATIENCE_S)
+        self.idle_workers(PATIENCE_S)
 
     @property
     def restarts(self) -> Restarts:
@@ -144,13 +117,8 @@ class Runner:
         trials.proven(replace(self.layout.traffic, generated={}), [])
         return trials.journeys
 
-    def _idle_workers(self, patience_s: float) -> set[Link]:
-        workers = Workers(self.sandbox, self.layout)
-        idle = self.layout.consumers | self.layout.pollers
-        deadline = time.monotonic() + patience_s
-        while idle and time.monotonic() < deadline:
-            idle -= workers.working(idle)
-        return idle
+    def idle_workers(self, patience_s: float) -> set[Link]:
+        return Workers(self.sandbox, self.layout).idle_after(patience_s)
 
     def works(self) -> bool:
         """Whether the copy seems well, after a play that has not looked at all of it.
@@ -160,7 +128,7 @@ class Runner:
         running = self.sandbox.running()
         if running.keys() != self.layout.services.keys():
             return False
-        if any(self.sandbox.trouble_of(name, container) for name, container in each_container(running)):
+        if self.restarts.troubles(running, CHECK_S):
             return False
         traffic = self.layout.traffic
         # Several times, since each connection of a pool may have to fail once.
@@ -168,7 +136,7 @@ class Runner:
             return False
         if redirects_at(self.sandbox, traffic, self.layout.pages):
             return False
-        return not self._idle_workers(ASKS_WITHIN_S)
+        return not self.idle_workers(ASKS_WITHIN_S)
 
     def files(self, experiment: Experiment) -> tuple[Path, Path]:
         """The experiment's playbook and target file."""
@@ -182,9 +150,11 @@ class Runner:
         """Plan a game day on the copy. Returns it with the password for its client. Raises :class:`InputError`."""
         written = targets_on(self.sandbox.id, targets, values)
         values = [*values, f"{playbooks.PROJECT_VARIABLE}={self.sandbox.id}"]
-        prepared = _with_rechecks(prepare_external(playbook, targets, seed=seed, values=values, on_copy=True))
-        prepared = replace(prepared, copy_options=self.sandbox.options)
-        _refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
+        prepared = prepare_external(
+            playbook, targets, seed=seed, values=values, on_copy=True, access=self.sandbox.access
+        )
+        prepared = replace(_with_rechecks(prepared), copy_options=self.sandbox.options)
+        refuse_other_hosts(prepared.playbook.steady_state_hypothesis.probes, playbook)
         self.sandbox.sync()
         if written.load is None:
             return prepared, None
@@ -217,10 +187,13 @@ class Runner:
         if updates := traffic.journeys.keys() - traffic.creating_journeys().keys():
             raise InputError(f"{kind} cannot be judged by {min(updates)}, whose next write would hide a loss")
         procedure = Rehearsals.of(prepared.playbook).backup
+        recovery_s = prepared.playbook.steady_state_hypothesis.within or usual_recovery_s(self.start_s)
+        setting = Setting(self.sandbox, self.layout, traffic, self.timeout_s, recovery_s)
         if kind == RESTORE_BACKUP and procedure is not None and self.sandbox.newer.copy.backup:
-            return Restore(self.sandbox, self.layout, traffic, self.timeout_s, procedure)
+            refuse_steps_without_shell(self.sandbox, procedure)
+            return Restore(setting, procedure)
         if kind == UPGRADE and self._newer is not None:
-            return Upgrade(self.sandbox, self.layout, traffic, self.timeout_s, self._newer)
+            return Upgrade(setting, self._newer)
         raise InputError(f"the private copy was not prepared for {kind}", hint="Name the playbook's file, not a pipe.")
 
     def play(self, experiment: Experiment, recovery_s: float, after_s: float = playbooks.AFTER_S) -> Observation:
@@ -230,7 +203,7 @@ class Runner:
         self.sandbox.sleep(0)
         is_first, self.is_fresh = self.is_fresh, False
         # Or this fault would be blamed for what an earlier one has done.
-        if not experiment.uses_client(self.layout) and (idle := self._idle_workers(ASKS_WITHIN_S)):
+        if not experiment.uses_client(self.layout) and (idle := self.idle_workers(ASKS_WITHIN_S)):
             worker, queue = min(idle)
             return Observation(trouble=f"{worker} takes no jobs from {queue} even before the fault", is_first=is_first)
         self._log_files = LogFiles(self.sandbox, self.layout)
@@ -244,15 +217,17 @@ class Runner:
         seen.is_first = is_first
         if not seen.trouble:
             after = self._integrity_of(before.intact, experiment.service)
-            seen.intact, seen.corrupt = after.intact, after.damaged
+            seen.stored.intact, seen.stored.corrupt = after.intact, after.damaged
             if doubts := before.doubts() + after.unchecked:
-                seen.doubts[f"corrupt:{experiment.service}"] = doubts[0]
+                seen.stored.doubts[f"corrupt:{experiment.service}"] = doubts[0]
         return seen
 
     def unclean_stops(self) -> list[str]:
         """The services that do not end at their stop signal. Those that nothing has stopped yet are stopped now."""
         running = each_container(self.sandbox.running())
-        self.sandbox.stop_containers([entry for entry in running if entry[0] not in self.sandbox.stops])
+        self.sandbox.stop_containers(
+            [container for container in running if container.service not in self.sandbox.stops]
+        )
         return sorted(name for name, was_killed in self.sandbox.stops.items() if was_killed)
 
     def add_log_files(self, seen: Observation) -> None:
@@ -269,7 +244,7 @@ class Runner:
         stop = StopRequest()
         options = RunOptions(out=self.directory / "runs")
         aftermath = Aftermath(self.sandbox, self.layout, recovery_s, lambda: game.beyond_recovery.set())
-        listener = _Listener(self.sandbox, self.layout, experiment, aftermath)
+        listener = Listener(self.sandbox, self.layout, experiment, aftermath)
         # Only the main thread can have signals. It passes them on to the others.
         in_main_thread = threading.current_thread() is threading.main_thread()
         try:
@@ -278,56 +253,47 @@ class Runner:
                 if system.restart_callers is not None:
                     system.restart_callers = partial(listener.look_and_restart, system.restart_callers)
                 game = GameDay(prepared, options, stop, listener.hear, system)
-                if not experiment.writes:
-                    game.is_also_steady = partial(routes_are_well, game, self.layout, self.timeout_s)
+                game.is_also_steady = lambda: listener.have_routes_recovered(LoadWatch(game.run))
                 verdict = game.play()
             if stop.ended == "interrupted" or stop.hurry.is_set():
                 raise Interrupted(stop.reason)
             seen = observe(game, verdict, self.sandbox.project.redact, self.layout)
             if not seen.trouble:
-                aftermath.add_to(seen)
+                aftermath.add_to(seen.services)
+                seen.trouble = seen.services.unobservable
         finally:
             aftermath.abandon()
         seen.rates = listener.rates()
-        if seen.busy_host and not seen.down:
-            seen.answers_without_load = self._answers_again(seen, listener.errors_without_load)
-        if seen.down and seen.crowded and seen.busy_while_recovering and not seen.is_final:
-            self._await_slow_starts(seen, recovery_s, game.clock.now)
+        if seen.host.busy_at_the_end:
+            seen.answers_without_load = self._answers_again(experiment, seen, listener.errors_without_load)
+        if seen.host.crowded and seen.host.busy_while_recovering and not seen.services.is_final:
+            self._await_slow_starts(seen.services, recovery_s, game.clock.now)
         return seen
 
-    def _await_slow_starts(self, seen: Observation, patience_s: float, now: Callable[[], float]) -> None:
+    def _await_slow_starts(self, services: Services, patience_s: float, now: Callable[[], float]) -> None:
         """On a crowded host, a service that is down may only be starting. Note when each comes back after all."""
-        starting = {name: self._processes_of(name) for name in seen.down if self._is_starting(name)}
-        deadline_s = now() + patience_s
-        while starting and now() < deadline_s:
-            self.sandbox.sleep(1.0)
-            for name, processes in list(starting.items()):
-                if self._is_starting(name):
-                    continue
-                del starting[name]
-                if self._processes_of(name) == processes:  # one that has crashed again was not merely slow
-                    seen.back_late[name] = now()
+        down = [name for name, trouble in services.down.items() if trouble.cause not in NOT_OF_A_START]
+        starting = {name: self._processes_of(name) for name in down if self._processes_of(name)}
+        for _ in self.sandbox.attempts(patience_s, 1.0):
+            for name in starting.keys() - troubles_of(self.sandbox, self.layout, starting).keys():
+                # One that has crashed again was not merely slow.
+                if self._processes_of(name) == starting.pop(name):
+                    services.returned_s[name] = now()
+            if not starting:
+                break
 
     def _processes_of(self, name: str) -> set[int]:
-        return {container["State"]["Pid"] for container in self.sandbox.running().get(name, ())}
+        return {container.process for container in self.sandbox.running().get(name, ())}
 
-    def _is_starting(self, name: str) -> bool:
-        """Whether a running container of a service is unhealthy, or does not listen on its port."""
-        port = self.layout.services[name].port
-        containers = self.sandbox.running().get(name, ())
-        return any(self.sandbox.why_not_serving(name, container, port) for container in containers)
-
-    def _answers_again(self, seen: Observation, errors: Mapping[str, str] | None) -> bool:
+    def _answers_again(self, experiment: Experiment, seen: Observation, errors: Mapping[str, str] | None) -> bool:
         """Whether the URLs work that were failing at the end; the others would show nothing. If only the requests of
         journeys were failing, their final reads tell.
 
         ``errors`` are those from before a restart of the callers, if there was one.
         """
         traffic = self.layout.traffic
-        failing = []
-        for name, url in routes_of(list(traffic.urls)).items():
-            if Route(name, 0.0, seen, self.timeout_s).is_failing():
-                failing.append(url)
+        harmed = ending_of(experiment, self.layout, seen).assessment.routes_in(State.HARMED)
+        failing = [url for route, url in routes_of(list(traffic.urls)).items() if route in harmed]
         if not failing:
             return seen.journey is not None and seen.journey.result == "ok"
         if errors is None:
@@ -344,8 +310,7 @@ class Runner:
 
     def _integrity_of(self, databases: Sequence[str], service: str) -> Integrity:
         def damage_of(path: str) -> str:
-            container = self.sandbox.containers()[service][0]["Id"]
-            return self.sandbox.project.redact(damage_in(self.sandbox.api, container, path))
+            return self.sandbox.project.redact(damage_in(self.sandbox, self.sandbox.containers()[service][0], path))
 
         return integrity_of(databases, damage_of)
 
@@ -364,53 +329,3 @@ class Runner:
             aside.write_text(text, encoding="utf-8")
             aside.replace(path)
         return playbook, targets
-
-
-class _Listener:
-    """What the audit does at certain moments of a game day."""
-
-    def __init__(self, sandbox: Sandbox, layout: Layout, experiment: Experiment, aftermath: Aftermath) -> None:
-        self._sandbox = sandbox
-        self._experiment = experiment
-        self._aftermath = aftermath
-        self._watches = experiment.fault not in ("baseline", *REHEARSED) and not experiment.uses_client(layout)
-        self._must_sync = experiment.fault == "power-off" and bool(layout.traffic.journeys) and self._watches
-        self._counts: list[tuple[float, Counter[Link]]] = []
-        self._traffic = layout.traffic
-        self.errors_without_load: dict[str, str] | None = None
-        """Those of the URLs just before the callers were restarted."""
-
-    def look_and_restart(self, restart_callers: Callable[[], None]) -> None:
-        """All that judges the recovery goes first, since the restart mends much."""
-        try:
-            self._aftermath.wait()
-            if self.errors_without_load is None:
-                self.errors_without_load = errors_at(self._sandbox, self._traffic, self._traffic.urls)
-            restart_callers()
-        except Interrupted as error:
-            raise NotRestarted(str(error)) from None
-
-    def hear(self, event: Event) -> None:
-        if event["event"] == "note" and self._experiment.fault in ("restore", "upgrade"):
-            self._sandbox.say(event["text"])  # it takes minutes
-        if self._begins_or_ends_counting(event):
-            self._counts.append((event["t"], self._sandbox.requests()))
-        if self._must_sync and event["event"] == "load":
-            # The journey's setup has just made its user, who in production would be months old.
-            self._must_sync = False
-            self._sandbox.sync()
-        if self._watches and event.get("phase") == "method" and event["state"] == "end":
-            self._aftermath.begin(event["t"])
-
-    def _begins_or_ends_counting(self, event: Event) -> bool:
-        """Packets are counted around the baseline's last phase, or a fault that can cause retries."""
-        if self._experiment.fault == "baseline":
-            return event.get("phase") in ("method", "steady-after") and event["state"] == "end"
-        return self._experiment.fault in ("pause", "reset") and event.get("state") in ("injected", "healing")
-
-    def rates(self) -> dict[Link, float]:
-        """Packets with requests per second, between the two readings."""
-        if len(self._counts) != 2:
-            return {}
-        (began_s, before), (ended_s, after) = self._counts
-        return {link: (after[link] - before[link]) / (ended_s - began_s) for link in after}

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import itertools
-import time
-from concurrent.futures import ThreadPoolExecutor
-from statistics import median
 from typing import NamedTuple
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
-from chaos.audit.docker.resources import limit_processor, processor_seconds
-from chaos.audit.docker.sandbox import Sandbox, each_container
+from chaos.audit.copy.container import each_container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic
-from loadgen import urls
-from loadgen.recorder import Orders
+from reports.harm.baseline import Tally, are_stray
+from reports.rundir.clock import boot_s
 
 USERS = (1, 2, 4, 8, 16, 32, 64)
 STEP_S = 2.0
@@ -27,10 +25,9 @@ ROUNDS_MAX = 4
 
 
 class Capacity(NamedTuple):
-    """The rate of requests that a private copy answers, and their median time with the fewest users that achieve it."""
+    """The rate of requests that a private copy answers."""
 
     rate: float
-    latency_s: float
     quotas: dict[str, float]
     """The share of a processor to which each container of some services is limited."""
 
@@ -39,9 +36,9 @@ def measure(sandbox: Sandbox, traffic: Traffic) -> Capacity:
     """Raises :class:`Deviation`. Leaves the quotas in force."""
     quotas: dict[str, float] = {}
     for _ in range(ROUNDS_MAX):
-        rate, latency_s = _saturation(orders_for(sandbox, traffic), traffic, sandbox)
+        rate = _saturation(sandbox, traffic)
         if rate <= RATE_MAX:
-            return Capacity(rate, latency_s, quotas)
+            return Capacity(rate, quotas)
         name, seconds_a_request = _busiest(sandbox, traffic)
         quotas[name] = max(QUOTA_MIN, min(quotas.get(name, 1.0) / 2, WANTED_RATE * seconds_a_request))
         sandbox.say(f"the copy answers {rate:.0f} requests a second, so {name} gets {quotas[name]:.0%} of a processor")
@@ -50,44 +47,47 @@ def measure(sandbox: Sandbox, traffic: Traffic) -> Capacity:
 
 
 def limit(sandbox: Sandbox, quotas: dict[str, float]) -> None:
-    for name, container in each_container(sandbox.running()):
-        if name in quotas:
-            limit_processor(sandbox, container, quotas[name])
+    for container in each_container(sandbox.running()):
+        if container.service in quotas:
+            sandbox.limit_processor(container, quotas[container.service])
 
 
-def _saturation(orders: Orders, traffic: Traffic, sandbox: Sandbox) -> tuple[float, float]:
-    best = 0.0, 0.0
+def _saturation(sandbox: Sandbox, traffic: Traffic) -> float:
+    best = 0.0
     for users in USERS:
         sandbox.sleep(0)
-        began = time.monotonic()
-        latencies, error = _closed_loop(orders, traffic, users)
-        rate = len(latencies) / (time.monotonic() - began)
+        began = boot_s()
+        latencies, error = _closed_loop(sandbox, traffic, users)
+        rate = len(latencies) / (boot_s() - began)
         if error and users == 1:
             raise Deviation(f"even one user gets errors ({error})")
-        if error or rate < GAIN_MIN * best[0]:
+        if error or rate < GAIN_MIN * best:
             break
-        best = rate, median(latencies)
+        best = rate
         if rate > 2 * RATE_MAX:
             break
     return best
 
 
-def _closed_loop(orders: Orders, traffic: Traffic, users: int) -> tuple[list[float], str]:
-    """The latencies of some users who request the URLs in turn without a pause; and an error, if there was one."""
-    wanted, deadline = itertools.cycle(traffic.urls), time.monotonic() + STEP_S
+def _closed_loop(sandbox: Sandbox, traffic: Traffic, users: int) -> tuple[list[float], str]:
+    """The latencies of some users who request the URLs in turn without a pause; and an error, unless they are stray."""
+    orders = orders_for(sandbox, traffic)
+    wanted, deadline = itertools.cycle(traffic.urls), boot_s() + STEP_S
     latencies: list[float] = []
     errors: list[str] = []
 
-    def user(_: int) -> None:
-        while not errors and (time.monotonic() < deadline or len(latencies) < 2 * len(traffic.urls)):
-            began = time.monotonic()
-            if error := urls.get(next(wanted), orders):
-                errors.append(error)
-            latencies.append(time.monotonic() - began)
+    def is_failing() -> bool:
+        return not are_stray(Tally(len(latencies), len(errors)))
 
-    with ThreadPoolExecutor(users) as pool:
-        list(pool.map(user, range(users)))
-    return latencies, next(iter(errors), "")
+    def user(_: int) -> None:
+        while not is_failing() and (boot_s() < deadline or len(latencies) < 2 * len(traffic.urls)):
+            began = boot_s()
+            if error := sandbox.transport.error_at(next(wanted), orders):
+                errors.append(error)
+            latencies.append(boot_s() - began)
+
+    list(timekeeping.at_once(user, range(users), users))
+    return latencies, errors[0] if is_failing() else ""
 
 
 def _busiest(sandbox: Sandbox, traffic: Traffic) -> tuple[str, float]:
@@ -95,8 +95,8 @@ def _busiest(sandbox: Sandbox, traffic: Traffic) -> tuple[str, float]:
 
     Only that one is limited: a quota that suits an idle service would starve its health checks.
     """
-    before = processor_seconds(sandbox)
-    latencies, _ = _closed_loop(orders_for(sandbox, traffic), traffic, 2)
-    used = {name: seconds - before.get(name, 0.0) for name, seconds in processor_seconds(sandbox).items()}
+    before = sandbox.processor_seconds()
+    latencies, _ = _closed_loop(sandbox, traffic, 2)
+    used = {name: seconds - before.get(name, 0.0) for name, seconds in sandbox.processor_seconds().items()}
     name = max(used, key=used.__getitem__)
     return name, used[name] / len(latencies)

@@ -6,31 +6,45 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from blackstart.errors import Deviation, Interrupted
 from chaos.actions import Planned
-from chaos.audit.copy.startup import RECOVERY_S, DoesNotStart, Startup
-from chaos.audit.docker.sandbox import Sandbox, each_container
+from chaos.audit.copy.container import each_container
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.copy.startup import DoesNotStart, Startup
 from chaos.audit.load.journeys import Trials
 from chaos.audit.load.requesting import await_load
+from chaos.audit.load.watching import LoadWatch
 from chaos.audit.model.layout import Layout, Traffic
+from chaos.audit.rehearsals.stages import StageEnd, Stages
 from chaos.audit.restarts import Restarts
 from chaos.engine.stop import StopRequest
+from chaos.engine.system import RunRecords
+from chaos.systems.troubles import Cause, Trouble
 from loadgen.journey.site import Failed
-from loadgen.journey.verification import RETRY_S, Verification
+from loadgen.journey.verification import Verification, write_some
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Written
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_s
-from reports.rundir.events import Emit
 
 WRITES = 2
 """Of each journey, at each stage."""
 PATIENCE_S = 15.0
 """For requests that fail although their services have started, as each connection of a pool may have to once."""
 LOG_LINES = 6
+
+
+class Setting(NamedTuple):
+    """What a rehearsal works on. ``traffic`` has the journeys of the game day's load."""
+
+    sandbox: Sandbox
+    layout: Layout
+    traffic: Traffic
+    timeout_s: float
+    recovery_s: float
 
 
 class Refuted(Exception):
@@ -45,26 +59,21 @@ class Refuted(Exception):
 
 
 class Rehearsal(ABC):
-    """Base class of the procedures that rehearse a restore or an upgrade, as one action of a game day.
+    """Base class of the procedures that rehearse a restore or an upgrade, as one action of a game day."""
 
-    ``traffic`` has the journeys of the game day's load.
-    """
-
-    def __init__(self, sandbox: Sandbox, layout: Layout, traffic: Traffic, timeout_s: float) -> None:
+    def __init__(self, setting: Setting) -> None:
         self.checks: list[CheckResult] = []
         self.has_given_up = False
         """Whether it has left the copy in a state from which it will not recover."""
-        self._sandbox = sandbox
-        self._layout = layout
-        self._traffic = traffic
-        self._timeout_s = timeout_s
-        self._emit: Emit
+        self._sandbox, self._layout, self._traffic, self._timeout_s, self._recovery_s = setting
+        self._records: RunRecords
         self._stop: StopRequest
         self._action: Planned
+        self._stages: Stages
 
-    def join(self, emit: Emit, stop: StopRequest) -> None:
+    def join(self, records: RunRecords, stop: StopRequest) -> None:
         """Become a part of a game day."""
-        self._emit, self._stop = emit, stop
+        self._records, self._stop = records, stop
 
     def prepare(self, action: Planned) -> None:
         self._action = action
@@ -88,14 +97,21 @@ class Rehearsal(ABC):
     def _rehearse(self) -> None:
         """Raises :class:`Deviation` if it cannot be played."""
 
+    def _begin(self, detail: str) -> None:
+        """End the undisturbed time, whose requests are the baseline of all stages."""
+        load = LoadWatch(self._records.run, self._sandbox.project.redact)
+        self._stages = Stages(self._sandbox, load, self._recovery_s)
+        self._event("injecting")
+        self._event("injected", detail)
+
     # The record.
 
     def _note(self, text: str) -> None:
-        self._emit("note", text=text)
+        self._records.emit("note", text=text)
 
     def _event(self, state: str, detail: str = "") -> None:
         action = self._action
-        self._emit(
+        self._records.emit(
             "fault", name=action.name, fault_kind=action.kind, targets=action.targets, state=state, detail=detail
         )
 
@@ -105,14 +121,24 @@ class Rehearsal(ABC):
     def _undecided(self, claim: str, why: str) -> None:
         self.checks.append(CheckResult(name=claim, result="unknown", why=why))
 
+    def _held_unless_in_doubt(self, claim: str, end: StageEnd, why: str, evidence: int = 1) -> None:
+        check = CheckResult(name=claim, result="ok", looked_at=evidence, why=why, excused=list(end.excused))
+        if end.doubt:
+            check = CheckResult(name=claim, result="unknown", why=end.doubt, excused=list(end.excused))
+        self.checks.append(check)
+
     def _refuted(self, claim: str, error: Refuted) -> None:
+        self.checks.append(self._refutation(claim, error))
+
+    def _refutation(self, claim: str, error: Refuted) -> CheckResult:
         why = self._sandbox.project.redact(str(error))
         finding = {"what": why}
         if error.service in self._sandbox.containers():
+            trouble = self._troubles().get(error.service)
             finding["log"] = self._sandbox.output(error.service, LOG_LINES)
             finding["service"] = error.service
-            finding["trouble"] = self._troubles().get(error.service, "")
-        self.checks.append(CheckResult(name=claim, result="failed", looked_at=1, found=1, findings=[finding], why=why))
+            finding["trouble"] = trouble.text if trouble else ""
+        return CheckResult(name=claim, result="failed", looked_at=1, found=1, findings=[finding], why=why)
 
     # The services.
 
@@ -121,13 +147,20 @@ class Rehearsal(ABC):
         try:
             Startup(self._sandbox, self._layout, services).run()
         except DoesNotStart as error:
-            raise Refuted(f"{error.service} does not start: {error.trouble}", error.service) from None
+            raise Refuted(f"{error.service} does not start: {error.trouble.text}", error.service) from None
         except Deviation as error:
             raise Refuted(f"{error.message}: {error.hint}") from None
 
     @property
     def _restarts(self) -> Restarts:
-        return Restarts(self._sandbox, self._layout, RECOVERY_S)
+        return Restarts(self._sandbox, self._layout, self._recovery_s)
+
+    def _require_recovery(self, layout: Layout, *, judges_load: bool = True) -> StageEnd:
+        """Raises :class:`Refuted` if routes, or services or workers of a layout, stay harmed beyond the limits."""
+        end = self._stages.await_recovery(layout, judges_load=judges_load)
+        if end.failure:
+            raise Refuted(end.failure, end.service or self._application())
+        return end
 
     # Its own writes.
 
@@ -141,16 +174,15 @@ class Rehearsal(ABC):
     def _write(self, trials: Trials, count: int = WRITES) -> list[Written]:
         """Write with each journey. Raises :class:`Refuted` if that keeps failing."""
         writes = []
-        for trial in trials.journeys * count:
-            give_up_s = boot_s() + PATIENCE_S
-            while True:
-                try:
-                    writes.append(trial.visitor.write(trial.terms))
-                    break
-                except Failed as error:
-                    if boot_s() > give_up_s:
-                        raise self._explained(f"writes fail: {error}") from None
-                self._sandbox.sleep(RETRY_S)
+        for trial in trials.journeys:
+            self._sandbox.sleep(0)
+            acknowledged = write_some(trial.visitor, trial.terms, count, PATIENCE_S)
+            try:
+                # The last attempts say what is wrong.
+                acknowledged += [trial.visitor.write(trial.terms) for _ in range(count - len(acknowledged))]
+            except Failed as error:
+                raise self._explained(f"writes fail: {error}") from None
+            writes += acknowledged
         return writes
 
     def _await_background_work(self, writes: Sequence[Written]) -> None:
@@ -171,22 +203,22 @@ class Rehearsal(ABC):
 
     def _explained(self, symptom: str) -> Refuted:
         """A failure of requests, with its likely cause. A service can seem to have started, and then keep crashing."""
-        troubles = self._troubles()
-        if not troubles:
-            return Refuted(symptom, self._application())
-        name = next(iter(troubles))
-        return Refuted(f"{name} is down ({troubles[name]}), and {symptom}", name)
+        for name, trouble in self._troubles().items():
+            return Refuted(f"{name} is down ({trouble.text}), and {symptom}", name)
+        return Refuted(symptom, self._application())
 
-    def _troubles(self) -> dict[str, str]:
-        """By service that is not well, why. The stores come first."""
+    def _troubles(self) -> dict[str, Trouble]:
+        """By service that is known to be unhealthy, why. The stores come first."""
         troubles = {}
-        for name, container in each_container(self._sandbox.containers()):
-            if trouble := self._sandbox.trouble_of(name, container):
-                troubles[name] = trouble
+        for container in each_container(self._sandbox.containers()):
+            trouble = self._sandbox.trouble_of(container)
+            if trouble is not None and trouble.cause is not Cause.NOT_CHECKED:
+                troubles[container.service] = trouble
         return dict(sorted(troubles.items(), key=lambda entry: self._layout.store_of(entry[0]) is None))
 
     def _application(self) -> str:
         """The service whose log probably explains a failed request: the last before the stores."""
         services = [name for name in self._layout.services if self._layout.store_of(name) is None]
+        reached = [name for name in services if name in self._layout.reached()] or services
         callers = {caller for caller, name in self._layout.links if name in services}
-        return next((name for name in services if name not in callers), next(iter(services), ""))
+        return next((name for name in reached if name not in callers), next(iter(reached), ""))

@@ -7,27 +7,24 @@ the jobs run while the old release serves, then one replica of a service is repl
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import suppress
 from graphlib import TopologicalSorter
-from typing import TypeVar
 
 from blackstart.errors import Deviation
+from chaos.audit.copy.container import Container
 from chaos.audit.copy.older import have_same_files
-from chaos.audit.copy.project import dependencies, replicas
+from chaos.audit.copy.project import declared_links, dependencies, replicas
 from chaos.audit.copy.release import Release
-from chaos.audit.docker.sandbox import Sandbox, each_container
 from chaos.audit.load.journeys import Trials
-from chaos.audit.model.layout import Layout, Traffic
-from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal
-from chaos.machines.docker.sharing import Inspected
+from chaos.audit.model.layout import Layout, Link
+from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal, Setting
+from chaos.audit.rehearsals.stages import StageEnd
+from chaos.audit.restarts import Restarts
 from loadgen.journey.verification import NotRestarted
 from loadgen.workloads.journey import Written
 from reports.phrases import counted, listed
 from reports.rehearsals import STOP
 
-T = TypeVar("T")
-STAGE_S = 2.0
-"""How long the load writes to the new release alone, at least."""
+RECONNECT = "upgrade:reconnect"
 
 
 def changed_services(older: Release, newer: Release) -> dict[str, str]:
@@ -49,22 +46,40 @@ def _difference(name: str, older: Release, newer: Release) -> str:
     return "" if all(have_same_files(*pair) for pair in sources) else "other files"
 
 
+def links_with_old_connections(
+    links: Collection[Link], replaced: Sequence[str], services: Collection[str]
+) -> set[Link]:
+    """The links between running services whose caller has outlasted what it calls. ``replaced`` is in order."""
+    stale = set()
+    for caller, name in links:
+        if caller in services and name in services and name in replaced:
+            later = replaced[replaced.index(name) + 1 :]
+            if caller not in later:
+                stale.add((caller, name))
+    return stale
+
+
 class Upgrade(Rehearsal):
     """The rehearsal of an upgrade from an older release to the working tree, and back.
 
-    ``layout`` is that of the older release, which the copy runs, and ``newer`` that of the working tree.
+    The setting has the layout of the older release, which the copy runs, and ``newer`` is that of the working tree.
     """
 
-    def __init__(self, sandbox: Sandbox, layout: Layout, traffic: Traffic, timeout_s: float, newer: Layout) -> None:
-        super().__init__(sandbox, layout, traffic, timeout_s)
+    def __init__(self, setting: Setting, newer: Layout) -> None:
+        super().__init__(setting)
+        sandbox = setting.sandbox
         assert sandbox.older is not None
-        self._old, self._new = (sandbox.older, layout), (sandbox.newer, newer)
+        self._old, self._new = (sandbox.older, setting.layout), (sandbox.newer, newer)
         self._changed = changed_services(sandbox.older, sandbox.newer)
         self._stopped: dict[str, bool] = {}
         """By service, whether it had to be killed."""
         self._trials: Trials
-        self._outdated: dict[str, list[Inspected]] = {}
+        self._outdated: dict[str, list[Container]] = {}
         """The containers of the release that is being left."""
+        self._replaced_s: dict[str, float] = {}
+        """The services that were replaced since a stage was last judged, in that order, and when that began."""
+        self._downtimes: list[str] = []
+        """Those that no claim has reported yet."""
 
     def _rehearse(self) -> None:
         self._trials = self._set_up_journeys()
@@ -73,8 +88,7 @@ class Upgrade(Rehearsal):
         except Refuted as error:
             raise Deviation(f"before the upgrade, {error}") from None
         answering = [name for name in self._changed if self._can_be_asked_directly(name)]
-        self._event("injecting")
-        self._event("injected", f"{listed(list(self._changed))} will be replaced")
+        self._begin(f"{listed(list(self._changed))} will be replaced")
         new_writes = self._go_forward(old_writes, answering)
         self._event("healing")
         self._go_back(new_writes)
@@ -91,27 +105,30 @@ class Upgrade(Rehearsal):
     def _go_forward(self, old_writes: Sequence[Written], answering: Collection[str]) -> list[Written]:
         """Returns the writes of the new release; none if it does not work."""
         try:
-            if self._replace_stores_and_run_jobs(*self._new):
-                self._judge("upgrade:old-on-new-schema", "with the old release on the new schema", self._works)
+            self._turn_to(*self._new)
+            self._migrate_under_the_old_release()
             self._replace_one_replica_of_each(answering)
             self._replace_the_rest()
-            new_writes = self._despite_old_connections(self._write_and_read)
+            end = self._settle(self._layout)
+            new_writes = self._write_and_read()
         except Refuted as error:
             self._refuted("upgrade:new-release", error)
             return []
         changes = listed([f"{name} ({difference})" for name, difference in self._changed.items()])
         works = f"the new release, which differs in {changes}, has started on the old data and takes writes"
-        self._held("upgrade:new-release", works, len(new_writes))
+        self._held_unless_in_doubt("upgrade:new-release", end, self._with_downtimes(works), len(new_writes))
         self._judge_data("upgrade:old-data", "the new release", old_writes)
-        self._sandbox.sleep(STAGE_S)
         return new_writes
 
     def _go_back(self, new_writes: Sequence[Written]) -> None:
         self._note("rolling back")
         try:
-            self._replace_stores_and_run_jobs(*self._old)
+            self._turn_to(*self._old)
+            self._replace_stores()
+            self._run_jobs()
             self._replace_the_rest()
-            writes = self._despite_old_connections(self._write_and_read)
+            end = self._settle(self._layout)
+            writes = self._write_and_read()
         except Refuted as error:
             self._refuted("upgrade:rollback", error)
             self.has_given_up = True
@@ -119,32 +136,57 @@ class Upgrade(Rehearsal):
         if not new_writes:  # the data may never have been changed
             self._undecided("upgrade:rollback", "the new release has written nothing, so the rollback proves little")
             return
-        self._held("upgrade:rollback", "the rollback has started, and takes writes", len(writes))
+        works = self._with_downtimes("the rollback has started, and takes writes")
+        self._held_unless_in_doubt("upgrade:rollback", end, works, len(writes))
         self._judge_data("upgrade:rollback-data", "the rollback", new_writes)
 
     # The stages. Each raises Refuted.
 
-    def _replace_stores_and_run_jobs(self, release: Release, layout: Layout) -> bool:
-        """Begin to go to a release. Returns whether that may have changed the schema."""
+    def _turn_to(self, release: Release, layout: Layout) -> None:
         self._outdated = {name: found for name, found in self._sandbox.containers().items() if name in self._changed}
         self._sandbox.use(release)
         self._layout = layout
-        stores = [name for name in self._in_order(self._changed) if layout.store_of(name)]
-        jobs = self._in_order(release.project.services.keys() - layout.services.keys())
+
+    def _migrate_under_the_old_release(self) -> None:
+        """The stores are judged before the jobs run, or a caller that never reconnects would pass for a flaw of the
+        migration. And its restart would mend what the migration has broken."""
+        _, old_layout = self._old
+        stores = self._replace_stores()
+        if not any(name in self._layout.services for name in self._outdated):
+            self._run_jobs()  # no service of the old release is left to be judged
+            return
+        claim, end = "upgrade:old-on-new-schema", StageEnd()
+        try:
+            if stores:
+                end = self._settle(old_layout)
+        except Refuted as error:
+            self._refuted(claim, error)
+            self._run_jobs()
+            return
+        if self._run_jobs():
+            self._judge(claim, "with the old release on the new schema", lambda: self._settle(old_layout), self._works)
+        elif stores:
+            self._judge(claim, "with the old release on the new schema", lambda: end, self._works)
+
+    def _replace_stores(self) -> list[str]:
+        stores = [name for name in self._in_order(self._changed) if self._layout.store_of(name)]
         for name in stores:
             self._replace(name, self._outdated.pop(name, []))
+        return stores
+
+    def _run_jobs(self) -> list[str]:
+        jobs = self._in_order(self._sandbox.project.services.keys() - self._layout.services.keys())
         for name in jobs:
             self._outdated.pop(name, None)
             self._replace(name, self._sandbox.containers().get(name, []))
             self._await_job(name)
-        is_still_served = any(name in layout.services for name in self._outdated)
-        return bool(stores or jobs) and is_still_served
+        return jobs
 
     def _await_job(self, name: str) -> None:
-        while (state := self._sandbox.containers()[name][0]["State"])["Running"]:
+        while (container := self._sandbox.containers()[name][0]).is_running:
             self._sandbox.sleep(0.25)
-        if state["ExitCode"]:
-            raise Refuted(f"the job {name} has ended with {state['ExitCode']}", name)
+        if container.exit_code:
+            raise Refuted(f"the job {name} has ended with {container.exit_code}", name)
 
     def _replace_one_replica_of_each(self, answering: Collection[str]) -> None:
         mixed = []
@@ -165,7 +207,9 @@ class Upgrade(Rehearsal):
                 f"the replicas of {listed(hidden)} cannot be asked directly, so a balancer may hide a broken one"
             )
         direct = [name for name in mixed if name in answering]
-        self._judge("upgrade:side-by-side", f"with both releases of {listed(mixed)}", lambda: self._agree(direct))
+        _, old_layout = self._old
+        when = f"with both releases of {listed(mixed)}"
+        self._judge("upgrade:side-by-side", when, lambda: self._settle(old_layout), lambda: self._agree(direct))
 
     def _replace_the_rest(self) -> None:
         services = self._sandbox.project.services
@@ -175,16 +219,18 @@ class Upgrade(Rehearsal):
             if name in self._outdated or name not in self._sandbox.containers():
                 self._replace(name, self._outdated.get(name, []))
 
-    def _replace(self, name: str, containers: Sequence[Inspected]) -> None:
+    def _replace(self, name: str, containers: Sequence[Container]) -> None:
         self._note(f"replacing {name}")
+        self._replaced_s.pop(name, None)
+        self._replaced_s[name] = self._stages.now_s()
         self._remove(name, containers)
         self._start([name])
 
-    def _remove(self, name: str, containers: Sequence[Inspected]) -> None:
-        present = {container["Id"]: container for _, container in each_container(self._sandbox.containers())}
-        current = [present[container["Id"]] for container in containers]
-        if running := [(name, container) for container in current if container["State"]["Running"]]:
-            was_killed = name in self._sandbox.stop_containers(running)
+    def _remove(self, name: str, containers: Sequence[Container]) -> None:
+        ids = {container.id for container in containers}
+        current = [container for container in self._sandbox.containers_of([name]) if container.id in ids]
+        if any(container.is_running for container in current):
+            was_killed = name in self._sandbox.stop_containers(current)
             self._stopped[name] = self._stopped.get(name, False) or was_killed
         self._sandbox.remove_containers(current)
 
@@ -196,14 +242,52 @@ class Upgrade(Rehearsal):
 
     # The claims.
 
-    def _judge(self, claim: str, when: str, attempt: Callable[[], int]) -> None:
+    def _settle(self, layout: Layout) -> StageEnd:
+        """Judge a stage by the running load, and by the services and workers of a layout. Raises :class:`Refuted`."""
+        replaced_s, self._replaced_s = self._replaced_s, {}
+        try:
+            end = self._require_recovery(layout)
+        except Refuted as error:
+            return self._settle_after_a_restart(layout, list(replaced_s), error)
+        if replaced_s and (downtime := self._stages.downtime_since(min(replaced_s.values()))):
+            self._downtimes.append(f"replacing {listed(list(replaced_s))} meant {downtime}")
+        return end
+
+    def _settle_after_a_restart(self, layout: Layout, replaced: Sequence[str], failure: Refuted) -> StageEnd:
+        """If restarting the callers of what was replaced mends a failure, that is a finding of its own, and the other
+        claims can still be judged. Otherwise the failure is raised."""
+        links = {*layout.links, *declared_links(self._sandbox.project)}
+        stale = links_with_old_connections(links, replaced, layout.services)
+        if not stale:
+            raise failure
+        callers = sorted({caller for caller, _ in stale})
+        called = listed(sorted({name for _, name in stale}))
+        self._note(f"{failure}; restarting {listed(callers)}, in case old connections are the cause")
+        why = f"after {called} was replaced, {failure}, and only a restart of {listed(callers)} mends that"
+        finding = self._refutation(RECONNECT, Refuted(why, callers[0]))  # with the log from before the restart
+        try:
+            Restarts(self._sandbox, layout, self._recovery_s).restart([callers])
+            end = self._require_recovery(layout)
+        except (NotRestarted, Refuted):
+            raise failure from None
+        if all(check.name != RECONNECT for check in self.checks):
+            self.checks.append(finding)
+        return end
+
+    def _with_downtimes(self, clause: str) -> str:
+        clauses, self._downtimes = [clause, *self._downtimes], []
+        return "; ".join(clauses)
+
+    def _judge(self, claim: str, when: str, settle: Callable[[], StageEnd], attempt: Callable[[], int]) -> None:
         """``attempt`` returns how many writes it has checked."""
         try:
-            count = self._despite_old_connections(attempt)
+            end = settle()
+            count = attempt()
         except Refuted as error:
             self._refuted(claim, error)
-        else:
-            self._held(claim, f"{when}, {counted(count, 'write was', 'writes were')} made and read", count)
+            return
+        why = f"{when}, the load recovered, and {counted(count, 'write was', 'writes were')} made and read"
+        self._held_unless_in_doubt(claim, end, self._with_downtimes(why), count)
 
     def _judge_data(self, claim: str, reader: str, writes: Sequence[Written]) -> None:
         try:
@@ -235,13 +319,13 @@ class Upgrade(Rehearsal):
         """Write through each replica of these services, and read all that through each."""
         if not services:
             return self._works()
-        everyone = [entry for entry in each_container(self._sandbox.running()) if entry[0] in services]
+        everyone = self._sandbox.containers_of(services)
         writes: list[Written] = []
-        for name, container in everyone:
-            with self._trials.aimed_at(name, container, self._layout.services[name].port):
+        for container in everyone:
+            with self._trials.aimed_at(container, self._layout.services[container.service].port):
                 writes += self._write(self._trials)
-        for name, container in everyone:
-            with self._trials.aimed_at(name, container, self._layout.services[name].port):
+        for container in everyone:
+            with self._trials.aimed_at(container, self._layout.services[container.service].port):
                 self._require_shown(self._trials, writes)
         return len(writes)
 
@@ -250,15 +334,5 @@ class Upgrade(Rehearsal):
         service = self._layout.services.get(name)
         if service is None or service.replicas < 2 or not service.port or service.store is not None:
             return False
-        with self._trials.aimed_at(name, self._sandbox.running()[name][0], service.port):
+        with self._trials.aimed_at(self._sandbox.running()[name][0], service.port):
             return self._trials.all_work()
-
-    def _despite_old_connections(self, attempt: Callable[[], T]) -> T:
-        """A caller that never reconnects is a flaw of its own, which other experiments find."""
-        with suppress(Refuted):
-            return attempt()
-        callers = [name for name in self._sandbox.running() if self._layout.store_of(name) is None]
-        self._note(f"restarting {listed(callers)}, in case old connections are the cause")
-        with suppress(NotRestarted):
-            self._restarts.restart([[name for name in callers if name in self._layout.services]])
-        return attempt()

@@ -9,7 +9,7 @@ from pathlib import Path
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.copy.release import bind_sources
-from chaos.audit.docker.sandbox import CHANGE_IT
+from chaos.audit.copy.sandbox import CHANGE_IT
 
 SOURCES_VARIABLE = "BLACKSTART_SHARED_SOURCES"
 """In the controller: the paths that the project mounts, as the user's shell has resolved them."""

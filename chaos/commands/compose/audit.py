@@ -17,6 +17,7 @@ import typer
 from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
+from chaos.audit.auditing.whole import TIMEOUT_S, Display, Limits, WholeAudit
 from chaos.audit.discovery.expectation import expected
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.rehearsals import Rehearsals, read_backup
@@ -24,10 +25,8 @@ from chaos.audit.planning.series import refuse_inconceivable
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
-    TIMEOUT_S,
     FollowLinks,
     GenerateWrites,
-    Limits,
     Locustfile,
     OpenApi,
     Recovery,
@@ -35,7 +34,6 @@ from chaos.commands.compose.options import (
     Urls,
     split,
 )
-from chaos.commands.compose.playing import play_series
 from chaos.commands.compose.private_copy import rehearsals_in
 from chaos.commands.new_files import make_directory
 from chaos.commands.run import finish, play
@@ -147,8 +145,21 @@ def audit(
         untested=[*(gap.as_untested(only) for gap in gaps), *_left_out(subject)],
     )
     make_directory(directory)
-    play_series(subject, traffic, only, result, limits)
+    _conduct(subject, traffic, only, limits, result)
     _finish(result, as_json=as_json, as_markdown=as_markdown)
+
+
+def _conduct(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, result: Audit) -> None:
+    """However the audit ends, the report has what was found until then."""
+    display = Display(show.discovered, show.progress, lambda finding: show.finding(finding, console()))
+    directory = Path(result.directory)
+    try:
+        WholeAudit(subject, traffic, only, limits, result, display).run()
+    finally:
+        if any(directory.iterdir()) or result.log or result.findings:
+            render.publish(result, directory)
+        else:
+            directory.rmdir()
 
 
 def _show_plan(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, *, as_json: bool) -> None:

@@ -20,13 +20,14 @@ from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.claims import EXIT_CODES, Claim, Stop
 from blackstart.errors import Deviation, InputError, Interrupted
+from chaos.audit.auditing.whole import TIMEOUT_S, discovered
 from chaos.audit.load.traffic import journeys_as_in
 from chaos.audit.planning.exploring import claims_of_controls, gaps_of_a_search, target_file_for
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.playing.environment import CopyEnvironment
-from chaos.audit.playing.runner import NamesNoCopy, targets_on
+from chaos.audit.playing.targets import NamesNoCopy, targets_on
 from chaos.broken_pipe import signals_interrupt
-from chaos.commands.compose.options import TIMEOUT_S, Subject
+from chaos.commands.compose.options import Subject
 from chaos.commands.new_files import make_directory
 from chaos.commands.show import show_result
 from chaos.commands.terminal import console, results
@@ -172,7 +173,7 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     traffic = journeys_as_in(targets, path.parent, subject.project)
     with (
         tempfile.TemporaryDirectory() as scratch,
-        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
     ):
         known = claims_of_controls(discovery.controls) + gaps_of_a_search(discovery.gaps_of_controls)
         yield Place(CopyEnvironment(runner, path), path, targets, known)
@@ -186,7 +187,7 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
     path = directory / "targets.yaml"
     with (
         tempfile.TemporaryDirectory() as scratch,
-        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
     ):
         if not path.exists():
             texts = {**runner.layout.traffic.journeys, path.name: target_file_for(runner.layout, TIMEOUT_S)}

@@ -9,19 +9,12 @@ from typing import Annotated
 import typer
 
 from blackstart.errors import InputError
+from chaos.audit.auditing.whole import TIMEOUT_S, discovered
 from chaos.audit.copy.startup import usual_recovery_s
 from chaos.audit.planning import scaffold
 from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
-from chaos.commands.compose.options import (
-    TIMEOUT_S,
-    FollowLinks,
-    GenerateWrites,
-    Locustfile,
-    OpenApi,
-    Subject,
-    Urls,
-)
+from chaos.commands.compose.options import FollowLinks, GenerateWrites, Locustfile, OpenApi, Subject, Urls
 from chaos.commands.new_files import make_directory, write_new
 
 app = typer.Typer(add_completion=False)
@@ -59,7 +52,7 @@ def init(
     make_directory(out)
     with (
         tempfile.TemporaryDirectory() as scratch,
-        subject.running(traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
     ):
         recovery_s = usual_recovery_s(runner.start_s)
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, recovery_s))

@@ -8,13 +8,15 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 import typer
 
 from blackstart.errors import InputError
 from chaos.audit.auditing.rehearsing import on_older_release
+from chaos.audit.auditing.whole import TIMEOUT_S
 from chaos.audit.copy import project
 from chaos.audit.copy.bound_volumes import with_bound_volumes
 from chaos.audit.copy.older import compose_files_of, with_shared_files
@@ -23,13 +25,15 @@ from chaos.audit.copy.project import Project
 from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery.survey import Discovery
 from chaos.audit.docker.firewall import ALLOWANCES
-from chaos.audit.docker.sandbox import Sandbox, private_copy, refuse_unsafe
+from chaos.audit.docker.handover import handed_over
+from chaos.audit.docker.sandbox import DockerSandbox, private_copy, refuse_unsafe
 from chaos.audit.load.traffic import journeys_as_in, traffic_as_in, traffic_of
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.rehearsals import NONE, Rehearsals
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.playing.environment import CopyEnvironment
-from chaos.audit.playing.runner import Runner, targets_on
+from chaos.audit.playing.runner import Runner
+from chaos.audit.playing.targets import targets_on
 from chaos.audit.vm.launcher import run_beside_the_engine
 from chaos.audit.vm.sharing import refuse_unshared
 from chaos.broken_pipe import signals_interrupt
@@ -40,7 +44,6 @@ from chaos.engine.stop import StopRequest
 from chaos.machines.docker import engine
 from chaos.nemesis.lockout import refuse_if_locked
 
-TIMEOUT_S = 10.0
 REPEAT_S = 20.0
 
 Urls = Annotated[
@@ -70,16 +73,6 @@ Locustfile = Annotated[Path | None, typer.Option(metavar="FILE", help="Generate 
 Recovery = Annotated[
     str | None, typer.Option(help="How long recovery may take: 45s, or half as long again as the project's start.")
 ]
-
-
-class Limits(NamedTuple):
-    """The limits of an audit: on the time of a request, of recovery and of the whole, and on its private copies."""
-
-    timeout_s: float
-    recovery_s: float | None
-    budget_s: float
-    copies: int | None
-    requires_alerts: bool = False
 
 
 def split(values: Sequence[str] | None) -> list[str]:
@@ -153,7 +146,7 @@ class Subject:
             raise typer.Exit(run_beside_the_engine(self.project, results, self.say, resumes=resumes))
 
     @contextmanager
-    def copy(self, stop: StopRequest) -> Iterator[Sandbox]:
+    def copy(self, stop: StopRequest) -> Iterator[DockerSandbox]:
         has_backup = self.rehearsals.backup is not None
         with private_copy(self.project, self.allowed, self.say, stop, has_backup=has_backup) as sandbox:
             sandbox.options = self._options_of_run
@@ -175,21 +168,12 @@ class Subject:
             yield
 
     @contextmanager
-    def _runner(self, directory: Path, timeout_s: float) -> Iterator[Runner]:
+    def first_copy(self) -> Iterator[DockerSandbox]:
         refuse_if_locked()
         for left_out in self.left_out:
             self.say(left_out.why)
         with signals_interrupt(), self.older_release(), self.copy(StopRequest()) as sandbox:
-            yield Runner(sandbox, directory, timeout_s)
-
-    @contextmanager
-    def running(self, traffic: Traffic, directory: Path, timeout_s: float) -> Iterator[tuple[Runner, Discovery]]:
-        """A copy that has been started and looked at."""
-        with self._runner(directory, timeout_s) as runner:
-            discovery = Discovery(runner)
-            discovery.run(traffic)
-            runner.layout.rehearsals = self.rehearsals
-            yield runner, discovery
+            yield sandbox
 
     @contextmanager
     def environment(
@@ -198,8 +182,9 @@ class Subject:
         """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
         written = targets_on("copy", targets, values)
         load = written.load
-        with tempfile.TemporaryDirectory() as scratch, self._runner(Path(scratch), TIMEOUT_S) as runner:
-            runner.sandbox.is_for_players = for_players
+        with tempfile.TemporaryDirectory() as scratch, self.first_copy() as sandbox:
+            sandbox.is_for_players = for_players
+            runner, hand_over = Runner(sandbox, Path(scratch), TIMEOUT_S), partial(handed_over, sandbox)
             if load is None or load.client:
                 Discovery(runner).identify()
             elif load.urls:
@@ -208,10 +193,10 @@ class Subject:
                 traffic, _ = self.traffic(None, None, None, None, generate=False, follow=False)
                 Discovery(runner).run(traffic)
             if self._older is None or load is None or not load.journey:
-                yield CopyEnvironment(runner, targets)
+                yield CopyEnvironment(runner, targets, hand_over)
                 return
             # A journey that fails even on the working tree's own data would blame the upgrade for a changed API.
             runner.layout.traffic = journeys_as_in(written, targets.parent, self.project)
             runner.proven_journeys()
             with on_older_release(runner) as older:
-                yield CopyEnvironment(older, targets)
+                yield CopyEnvironment(older, targets, hand_over)

@@ -12,12 +12,13 @@ from rich.table import Table
 from rich.text import Text
 
 from chaos.audit.auditing.copies import Queue
+from chaos.audit.auditing.whole import Limits
 from chaos.audit.load import entries
 from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.model.stores import kind_by_image
 from chaos.audit.planning.playbooks import duration_s
 from chaos.audit.planning.series import Experiment, selected, series, unmatched
-from chaos.commands.compose.options import Limits, Subject
+from chaos.commands.compose.options import Subject
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console
 from loadgen.urls import routes_of

@@ -14,12 +14,14 @@ from chaos.machines.errors import RuntimeFailed
 
 DEFAULTS_S = {"StartPeriod": 0.0, "Interval": 30.0, "Timeout": 30.0}
 """Docker's defaults for a health check."""
+NO_EXIT = -1
+"""The exit code that Docker records for a check that has not ended, or not begun."""
 SHELL = ("/bin/sh", "-c")
 
 
 def health_of(container: Inspected) -> HealthCheck | None:
     """A container's latest ``HEALTHCHECK`` result; None if it has no health check."""
-    if not _command_of(container):
+    if not command_of(container):
         return None
     delay_s = sum(_seconds(container, setting) for setting in DEFAULTS_S)
     health = container["State"].get("Health") or {}
@@ -32,14 +34,16 @@ def health_of(container: Inspected) -> HealthCheck | None:
         trouble = f"Docker reports it as {status}, and {_exited(last['ExitCode'])}"
     elif last["ExitCode"]:  # the status stays 'healthy' until several checks in a row have failed
         trouble = _exited(last["ExitCode"])
-    return HealthCheck(trouble, began_wall_s, delay_s)
+    took_s = datetime.fromisoformat(last["End"]).timestamp() - began_wall_s
+    has_timed_out = last["ExitCode"] == NO_EXIT and took_s >= _seconds(container, "Timeout")
+    return HealthCheck(trouble, began_wall_s, delay_s, has_timed_out)
 
 
 def _exited(code: int) -> str:
     return f"its last health check exited with {code}"
 
 
-def _command_of(container: Inspected) -> list[str]:
+def command_of(container: Inspected) -> list[str]:
     """The command of a container's health check; empty if it has none."""
     config = container["Config"]
     form, *words = (config.get("Healthcheck") or {}).get("Test") or ["NONE"]
@@ -84,7 +88,7 @@ class OnDemandCheck:
         is_due = self._running is None and time.time() >= max(self._next_wall_s, started_wall_s + self._pause_s)
         if may_run and is_in_doubt and is_due:
             self._began_wall_s = time.time()
-            self._running = begin_command(self._api, container["Id"], _command_of(container))
+            self._running = begin_command(self._api, container["Id"], command_of(container))
         return latest._replace(delay_s=self._pause_s + timeout_s)
 
     def _collect(self, timeout_s: float) -> None:
@@ -94,14 +98,16 @@ class OnDemandCheck:
         took_s = time.time() - self._began_wall_s
         if not self._running.done() and took_s < timeout_s:
             return
+        has_timed_out = False
         try:
             code, _ = self._running.result(0)
             trouble = _exited(code) if code else ""
         except TimeoutError:
             trouble = f"its last health check took more than {timeout_s:g} s"
+            has_timed_out = True
         except RuntimeFailed as error:
             trouble = f"its health check cannot be run: {error}"
-        self._latest = HealthCheck(trouble, self._began_wall_s, 0.0)
+        self._latest = HealthCheck(trouble, self._began_wall_s, 0.0, has_timed_out)
         self._running = None
         # An expensive check must leave processor time to the service that it waits for.
         self._next_wall_s = self._began_wall_s + max(self._pause_s, min(2 * took_s, took_s + timeout_s / 4))

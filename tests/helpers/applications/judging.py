@@ -28,7 +28,7 @@ from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.controls.baseline import FlawWithoutFault
 from chaos.audit.discovery.description import describe
 from chaos.audit.discovery.survey import Discovery
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning import gaps, playbooks
 from chaos.audit.planning.series import Experiment, selected, series

@@ -7,10 +7,11 @@ from types import SimpleNamespace
 from chaos.audit.auditing.auditor import Auditor
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.discovery.description import describe
-from chaos.audit.judging.routes import Observation, Request
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.series import Experiment
 from reports.audit.result import Audit
+from reports.harm.baseline import Request
 
 LAYOUT = Layout(
     {

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.audit.judging.routes import Observation
-from chaos.audit.playing import aftermath
+from chaos.audit.data import aftermath
+from chaos.audit.judging.observation import Observation
 from tests.helpers.in_process.audits import CRASH, ERROR, LAYOUT, audited, seen
 
 LINK = ("client", "redis")

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from chaos.audit.controls import coverage, scope
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout, Service, Store, Traffic, Volume
 from chaos.audit.planning.exploring import target_file_for
 from chaos.audit.planning.gaps import of_volume

@@ -13,7 +13,7 @@ from blackstart._shared.documents.variables import Variables
 from chaos import playbook
 from chaos.audit.auditing.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.data.integrity import Unchecked, check
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Service, Store, Volume
 from chaos.audit.model.stores import identify
 from chaos.audit.planning import playbooks, scaffold

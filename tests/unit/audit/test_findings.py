@@ -8,12 +8,12 @@ import pytest
 from blackstart._shared.documents.variables import Variables
 from chaos import playbook
 from chaos.audit.copy.startup import usual_recovery_s
-from chaos.audit.judging.analysis import Analysis, can_hang
+from chaos.audit.judging.analysis import Analysis
 from chaos.audit.judging.explanations import usual_shapes
-from chaos.audit.judging.routes import Request
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.stores import kind_by_image, logins, safe_command
 from chaos.audit.planning import gaps, scaffold
+from chaos.audit.planning.effects import can_hang
 from chaos.audit.planning.series import Experiment
 from chaos.systems import file
 from loadgen.clients.base import Login
@@ -21,6 +21,7 @@ from reports.audit.notes import notes
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from reports.checkers.workloads.journey import FATES
+from reports.harm.baseline import Request
 from reports.rundir import CheckResult
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
 

@@ -12,7 +12,7 @@ from blackstart.errors import Deviation, PlatformError
 from chaos.audit.discovery.survey import BaselineFails, Discovery
 from chaos.audit.docker import sockets
 from chaos.audit.judging.explanations import software_in
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning import gaps

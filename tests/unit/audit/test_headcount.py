@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.audit.data import aftermath
 from chaos.audit.data.workers import Workers
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.headcount import Headcount
-from chaos.audit.playing import aftermath
 from loadgen.clients.base import Consumer
 from tests.helpers.in_process.audits import LAYOUT
 

@@ -7,10 +7,10 @@ import pytest
 
 from chaos.audit.copy.document import NO_DNS, PRE_START, Copy
 from chaos.audit.copy.project import HOOKS, Project, normalized
+from chaos.audit.copy.sandbox import PreStartFailed
 from chaos.audit.copy.startup import DoesNotStart, Startup
 from chaos.audit.copy.storage import Storage
 from chaos.audit.copy.trimming import trimmed
-from chaos.audit.docker.sandbox import PreStartFailed
 from chaos.commands.compose.audit import _left_out
 
 MIGRATE = {"command": ["migrate"], "user": "root", "environment": {"DB_PASSWORD": "op3n-sesame"}}

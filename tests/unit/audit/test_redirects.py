@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Observation
 from chaos.audit.load import requesting
 from chaos.audit.planning.series import RECREATE
 from loadgen import urls

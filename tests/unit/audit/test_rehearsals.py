@@ -14,13 +14,14 @@ from chaos.audit.copy.older import compose_files_of, with_shared_files
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.release import Release
 from chaos.audit.docker.stopping import stop_or_kill
-from chaos.audit.judging.routes import Observation, Request
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.rehearsals import Rehearsals, read_backup
 from chaos.audit.rehearsals import capacity
 from chaos.audit.rehearsals.upgrade import changed_services
 from chaos.commands.show import options_text
 from chaos.systems.surges import curve_of
 from loadgen.recorder import Orders
+from reports.harm.baseline import Request
 from tests.helpers.in_process.audits import LAYOUT
 
 STEPS = 'backup: {service: db, run: "dump $DB > /backup/${DB}"}\nrestore: [{service: db, run: load, running: [web]}]'

@@ -7,7 +7,7 @@ import pytest
 from blackstart.claims import Stop
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.data.files import File
-from chaos.audit.judging.routes import Observation, Request
+from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Service, Store
 from chaos.audit.model.purposes import purpose_of
 from chaos.audit.planning import gaps
@@ -17,6 +17,7 @@ from loadgen.clients.base import Persistence, Usage
 from reports.audit import render
 from reports.audit.notes import notes
 from reports.audit.result import Writes
+from reports.harm.baseline import Request
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
 
 

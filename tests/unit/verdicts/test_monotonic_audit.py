@@ -4,8 +4,9 @@ import random
 from collections import Counter
 from dataclasses import dataclass, replace
 
-from chaos.audit.judging.routes import Observation, Request
+from chaos.audit.judging.observation import Observation
 from reports.audit.result import Writes
+from reports.harm.baseline import Request
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audit_of
 from tests.helpers.in_process.verdicts import RANK
 

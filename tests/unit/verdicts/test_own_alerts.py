@@ -9,8 +9,8 @@ from chaos.alerts.promql import selectors_in
 from chaos.alerts.servers import Alert, Unreadable, refuse_unknown
 from chaos.alerts.watch import AlertWatch
 from chaos.audit.copy.paging import confined, server_in
-from chaos.audit.discovery.alerting import add_grade
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.alerts import add_grade
+from chaos.audit.judging.observation import Observation
 from chaos.audit.planning.series import Experiment
 from chaos.errors import FileProblems
 from chaos.planning.prepare import alarms_of, alerts_of, refuse_alerts

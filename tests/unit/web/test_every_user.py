@@ -69,7 +69,7 @@ def leader_check(scene: Scene) -> bool:
 
 
 def url_load(scene: Scene) -> bool:
-    return urls.get(scene.url, Orders(run="", nodes=[], timeout_s=scene.timeout_s)) is None
+    return urls.reply_to(scene.url, Orders(run="", nodes=[], timeout_s=scene.timeout_s)).error is None
 
 
 def prometheus(scene: Scene) -> bool:

@@ -117,7 +117,7 @@ def test_an_event_stream_without_it_fails_at_the_timeout_or_at_its_end() -> None
 
 def test_the_url_load_does_not_wait_for_the_end_of_an_event_stream() -> None:
     with serving(lambda: endless(EVENTS, DRIP_S)) as server:
-        assert urls.get(server.url, Orders(run="", nodes=[])) is None
+        assert urls.reply_to(server.url, Orders(run="", nodes=[])).error is None
 
 
 class Hanging:

@@ -79,15 +79,20 @@ def _begins_with(path: str, header: bytes) -> bool:
 
 
 @op
-def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0) -> None:
-    """Copy files, directories and links with their owners, modes and times. ``timeout_s`` is for the caller."""
-    for path, found in list(entries(source)):
+def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0, only: list[str] | None = None) -> None:
+    """Copy files, directories and links with their owners, modes and times. ``timeout_s`` is for the caller.
+
+    ``only`` names the files and directories below ``source`` that are wanted. A single file is then copied empty.
+    """
+    for path, found in _wanted_entries(source, only):
         copy, kind = target + path.removeprefix(source), stat.S_IFMT(found.st_mode)
         if path.startswith(leave_out) or kind not in (stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK):
             continue
         with suppress(FileNotFoundError):
             if kind == stat.S_IFDIR:
                 os.makedirs(copy, exist_ok=True)
+            elif path == source and only is not None:
+                open(copy, "wb").close()
             else:
                 shutil.copyfile(path, copy, follow_symlinks=False)
             os.lchown(copy, found.st_uid, found.st_gid)
@@ -96,9 +101,29 @@ def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0) 
         os.makedirs(target)  # as Docker does for a missing source
 
 
+def _wanted_entries(source: str, only: list[str] | None) -> list[tuple[str, os.stat_result]]:
+    """Those at and below the paths in ``only``, with the directories that lead there."""
+    if only is None:
+        return list(entries(source))
+    wanted = {os.path.join(source, path) for path in only}
+    on_the_way = {source}
+    for path in only:
+        while path := os.path.dirname(path):
+            on_the_way.add(os.path.join(source, path))
+    kept = []
+    for path, found in entries(source, lambda path, _: path in wanted or path in on_the_way):
+        if os.path.dirname(path) in wanted:
+            wanted.add(path)
+        if path in wanted or path in on_the_way:
+            kept.append((path, found))
+    return kept
+
+
 @op
-def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: float = 0.0) -> str:
-    """Make a file system that is empty, or a copy of ``source``; return its loop device."""
+def make_volume(
+    image: str, size: int, source: str, leave_out: str, timeout_s: float = 0.0, only: list[str] | None = None
+) -> str:
+    """Make a file system that is empty, or a copy of ``source`` as by :func:`copy_tree`; return its loop device."""
     files = sum(1 for _ in entries(source)) if source else 0
     if files * BYTES_AN_INODE > size // 2:  # the copy would take most of the inodes, or more than there are
         size += files * BYTES_AN_INODE
@@ -109,7 +134,7 @@ def make_volume(image: str, size: int, source: str, leave_out: str, timeout_s: f
         # Docker gives a volume the image's files and owner only if it is empty, and initdb insists on that too.
         os.rmdir(f"{path}/lost+found")
         if source:
-            copy_tree(source, path, leave_out)
+            copy_tree(source, path, leave_out, only=only)
 
     while_mounted(device, path, fill)
     return device

@@ -3,15 +3,16 @@ will start again."""
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable
-from concurrent.futures import Future
 
+from blackstart._shared import timekeeping
+from chaos.audit.copy.container import EXITED
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.workers import ASKS_WITHIN_S, LOOK_S, LOOKS_MAX, Workers
-from chaos.audit.docker.sandbox import Sandbox, each_container
-from chaos.audit.judging.routes import Observation
+from chaos.audit.judging.observation import Services
 from chaos.audit.model.layout import Layout, Link
+from chaos.systems.troubles import Cause, Trouble
+from reports.rundir.clock import boot_s
 
 POLL_S = 1.0
 STEADY_S = 3.5
@@ -40,27 +41,26 @@ class Aftermath:
         """When each queue was first seen to answer again."""
         self._is_final = self._is_abandoned = False
         self._began_s = self._watched_s = 0.0
-        self._game_over = threading.Event()
-        self._done: Future[None] | None = None
+        self._game_over = timekeeping.event()
+        self._task: timekeeping.Task | None = None
+        self._error: BaseException | None = None
 
     def begin(self, at_s: float) -> None:
         """``at_s`` is the present time of the game day, whose faults have just been reverted."""
         self._began_s = at_s
-        done = self._done = Future()
 
         def run() -> None:
             try:
                 self._watch()
-                done.set_result(None)
-            except BaseException as error:
-                done.set_exception(error)
+            except BaseException as error:  # it is raised for whoever waits
+                self._error = error
 
-        threading.Thread(target=run, name="aftermath", daemon=True).start()
+        self._task = timekeeping.start(run, "aftermath")
 
     def _watch(self) -> None:
-        began = time.monotonic()
+        began = boot_s()
         exited: set[str] = set()
-        while self._goes_on(time.monotonic() - began):
+        while self._goes_on(boot_s() - began):
             # Twice, so that Docker has had the time to apply a restart policy.
             exited, before = self._exited(), exited
             if exited & before:
@@ -69,7 +69,7 @@ class Aftermath:
                 return
             if awaited := self._awaited():
                 working = self._workers.working(awaited)
-                self._watched_s = self._began_s + time.monotonic() - began
+                self._watched_s = self._began_s + boot_s() - began
                 self._note(working)
             else:
                 self._game_over.wait(POLL_S)
@@ -110,54 +110,57 @@ class Aftermath:
                 self._overdue_since_s[link] = now_s
 
     def _exited(self) -> set[str]:
-        containers = each_container(self._sandbox.containers())
-        return {
-            one["Id"]
-            for name, one in containers
-            if name in self._layout.services and one["State"]["Status"] == "exited"
-        }
+        containers = self._sandbox.containers_of(self._layout.services)
+        return {container.id for container in containers if container.status == EXITED}
 
     def abandon(self) -> None:
         """End the watch without a result."""
         self._is_abandoned = True
-        self._game_over.set()
-        if self._done is not None:
-            self._done.exception()
+        self._join()
 
     def wait(self) -> None:
         """Wait until the workers are at work, or their time is up."""
-        self._game_over.set()
-        if self._done is not None:
-            self._done.result()
+        self._join()
+        if self._error is not None:
+            raise self._error
 
-    def add_to(self, seen: Observation) -> None:
-        """Wait, and add what was seen to the game day's evidence."""
+    def _join(self) -> None:
+        self._game_over.set()
+        if self._task is not None:
+            self._task.join()
+
+    def add_to(self, services: Services) -> None:
+        """Wait, and add what was seen to the evidence."""
         self.wait()
-        if self._done is None:
+        if self._task is None:
             return
-        seen.is_final = self._is_final
+        services.is_final = self._is_final
         # A finding says for how long a worker was down, which must be true of each.
-        seen.watched_s = min(self._overdue_since_s.values(), default=self._watched_s)
-        if not self._idle:
-            seen.healthy_s = max([seen.healthy_s, *self._working_since_s.values()])
+        services.watched_s = min(self._overdue_since_s.values(), default=self._watched_s)
+        for link, since_s in self._working_since_s.items():
+            if link not in self._idle:
+                services.working_since_s[link] = since_s
         if self._is_final:
             return  # the workers have not had their time
         for worker, queue in sorted(self._idle):
-            if queue in seen.down:
+            if queue in services.down:
                 continue
             if why := self._workers.unobservable.get(queue):
-                seen.trouble = f"it cannot be seen who takes jobs from {queue}: {why}"
+                services.unobservable = f"it cannot be seen who takes jobs from {queue}: {why}"
             else:
-                self._add_idle((worker, queue), seen)
+                self._add_idle((worker, queue), services)
 
-    def _add_idle(self, link: Link, seen: Observation) -> None:
+    def _add_idle(self, link: Link, services: Services) -> None:
         worker, queue = link
         symptom = f"takes no jobs from {queue}" if link in self._layout.consumers else f"does not poll {queue}"
         missing = self._workers.shortfall(link) if link in self._layout.headcounts else ""
-        if not missing:
-            seen.down.setdefault(worker, f"it runs, but {symptom} any more")
-        elif self._workers.is_too_busy_to_count(link):
+        if missing and self._workers.is_too_busy_to_count(link):
             why = f"{worker} is still busy with jobs, so {missing} may have died unseen; raise --recovery"
-            seen.doubts[f"workers:{queue}"] = why
-        else:
-            seen.down.setdefault(worker, f"it runs, but a part of it {symptom} any more ({missing})")
+            services.uncounted[queue] = why
+            return
+        text = f"it runs, but {symptom} any more"
+        if missing:
+            text = f"it runs, but a part of it {symptom} any more ({missing})"
+        # A health check that merely takes long may be excused, and must not hide this.
+        if worker not in services.down or services.down[worker].cause is Cause.CHECK_TIMES_OUT:
+            services.down[worker] = Trouble(Cause.TAKES_NO_JOBS, text)

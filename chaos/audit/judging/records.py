@@ -5,17 +5,19 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
-from blackstart.excuses import Excuse, Excused
-from chaos.audit.judging.analysis import Analysis, Suspect
+from blackstart.excuses import Excused
+from chaos.audit.judging import excuses
+from chaos.audit.judging.analysis import Analysis
+from chaos.audit.judging.suspects import FACTS, Suspect
 from chaos.audit.planning.series import LOST_PERCENT, Experiment
+from reports.audit.result import Untested
 from reports.checkers.application_writes import UNLISTED
 from reports.phrases import counted
 
 REPLAYS_MAX = 2
-FACTS = ("loss", "corrupt", "ephemeral", "duplicate", "down", "recovery")
-"""The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 EXPOSED_WRITES_MIN = 40
 """With two replicas, each write is hit with a probability of 0.15, so all are missed with one of 0.85 ** 40: 0.15 %."""
 LONGER_FAULT_S = (60.0, 300.0)
@@ -66,12 +68,9 @@ class Record:
             return None
         suspect, play = self.sightings[-1]
         for later in self.plays[self.plays.index(play) + 1 :]:
-            if suspect.kind == "hang" and later.shows_timeouts(suspect.affected):
-                return Excuse.LATE_TIMEOUT.of(f"{suspect.what} Under a longer fault, a timeout ends them")
-            took_s = later.recovery_s()
-            # A play that recovers much sooner does not explain why the other one had not.
-            if suspect.lasting and took_s is not None and took_s > play.seen.waited_s / 2:
-                return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another play, recovery took {took_s:g} s")
+            times_out, recovery_s = later.shows_timeouts(suspect.affected), later.recovery_s()
+            if excused := excuses.clearance(suspect, play.seen.waited_s, times_out=times_out, recovery_s=recovery_s):
+                return excused
         return None
 
 
@@ -82,6 +81,20 @@ def records_of(plays: Sequence[Analysis]) -> list[Record]:
         if not play.trouble:
             ids += [suspect.id for suspect in play.suspects]
     return [Record(suspect_id, plays) for suspect_id in dict.fromkeys(ids)]
+
+
+def open_doubt(plays: Sequence[Analysis]) -> Untested | None:
+    """Why it is still not known whether the project recovers. A later play settles a doubt that was raised once."""
+    usable = [play for play in plays if not play.trouble]
+    doubts = [play.doubt for play in usable if play.doubt is not None]
+    if doubts and (len(doubts) > 1 or usable[-1].doubt is not None):
+        return doubts[-1]
+    return None
+
+
+def needs_replay_for_doubt(plays: Sequence[Analysis]) -> bool:
+    doubting = [play for play in plays if not play.trouble and play.doubt is not None]
+    return doubting == [plays[-1]]
 
 
 def unchecked_writes(plays: Sequence[Analysis]) -> str:
@@ -111,8 +124,8 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
     exposed: Counter[str] = Counter()
     for play in plays:
         if not (play.trouble or play.unchecked_writes):
-            for journey, writes in play.seen.exposed_writes.items():
-                exposed[journey] += writes * play.experiment.lost_percent // LOST_PERCENT
+            for journey, exposure in play.seen.exposures.items():
+                exposed[journey] += exposure.stored * play.experiment.lost_percent // LOST_PERCENT
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
             shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
@@ -129,11 +142,10 @@ def aimed_at_commits(play: Analysis) -> Experiment:
     (1 - p) ** (n - 1). So the first play gives n, and most commits lose their response with p = 1 / n.
     """
     seen, (least_s, most_s) = play.seen, LONGER_FAULT_S
-    journey = min(seen.exposed_writes, key=seen.exposed_writes.__getitem__, default="")
-    attempted = seen.attempted_writes.get(journey, 0)
+    attempted, stored = min(seen.exposures.values(), key=attrgetter("stored"), default=(0, 0))
     if not attempted:
         return play.experiment._replace(longer_s=least_s)
-    stored_share = max(seen.exposed_writes[journey], 0.5) / attempted
+    stored_share = max(stored, 0.5) / attempted
     round_trips = 1 + math.log(stored_share, 1 - LOST_PERCENT / 100)
     percent = min(LOST_PERCENT, round(100 / round_trips))
     stored_a_second = attempted / (seen.healing_s - seen.injected_s) * (1 - percent / 100) ** (round_trips - 1)

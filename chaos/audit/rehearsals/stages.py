@@ -1,0 +1,102 @@
+"""Waits for a private copy to recover after a stage of a restore or an upgrade, and says how the wait has ended."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from blackstart._shared import timekeeping
+from blackstart.excuses import Excused
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.data.aftermath import Aftermath
+from chaos.audit.judging import excuses
+from chaos.audit.judging.ending import Ending, Symptom
+from chaos.audit.judging.observation import Services
+from chaos.audit.load.watching import LoadWatch
+from chaos.audit.model.layout import Layout
+from chaos.audit.planning.effects import LIMITS
+from chaos.audit.restarts import troubles_of
+from reports.harm.baseline import Baselines, between, total_of
+from reports.phrases import counted, span
+
+LOOK_S = 1.0
+
+
+class StageEnd(NamedTuple):
+    """How the wait for recovery after a stage has ended. It has recovered if ``failure`` and ``doubt`` are empty."""
+
+    failure: str = ""
+    """What is still wrong, as a clause."""
+    service: str = ""
+    """The one that is down, if that is the failure."""
+    doubt: str = ""
+    """Why it is not known whether everything has recovered."""
+    excused: tuple[Excused, ...] = ()
+
+
+class Stages:
+    """Judges the stages of one rehearsal by its game day's load, which until now has shown what is usual.
+
+    After each, the copy has ``recovery_s`` to recover.
+    """
+
+    def __init__(self, sandbox: Sandbox, load: LoadWatch, recovery_s: float) -> None:
+        self._sandbox = sandbox
+        self._load = load
+        self._recovery_s = recovery_s
+        self._baselines = Baselines.of(load.requests())
+
+    def now_s(self) -> float:
+        return self._load.now_s()
+
+    def await_recovery(self, layout: Layout, *, judges_load: bool = True) -> StageEnd:
+        """Wait until the routes, and the services and workers of a layout, are healthy. Nothing is restarted."""
+        since_s = self._load.now_s()
+        is_hopeless = timekeeping.event()
+        aftermath = Aftermath(self._sandbox, layout, self._recovery_s, is_hopeless.set)
+        aftermath.begin(since_s)
+        try:
+            for _ in self._sandbox.attempts(self._recovery_s, LOOK_S):
+                ending = self._ending(layout, since_s, judges_load)
+                if is_hopeless.is_set() or not ending.symptoms():
+                    break
+            aftermath.add_to(ending.services)
+        finally:
+            aftermath.abandon()
+        return self._end_of(ending, layout)
+
+    def _ending(self, layout: Layout, since_s: float, judges_load: bool) -> Ending:
+        services = Services(down=troubles_of(self._sandbox, layout, layout.services))
+        baselines = self._baselines if judges_load else None
+        return Ending(baselines, self._load.requests(), since_s, self._load.now_s(), LIMITS, services)
+
+    def _end_of(self, ending: Ending, layout: Layout) -> StageEnd:
+        reached = () if ending.baselines is None else layout.reached()
+        diagnosis = excuses.diagnose(ending.symptoms(), self._load.host(ending.since_s), reached)
+        excused = [record for symptom, ruling in diagnosis.passing for record in ruling.record(symptom.clause)]
+        if diagnosis.counting:
+            symptom = diagnosis.counting[0]
+            return StageEnd(self._in_words(symptom, ending), symptom.affected[0] if symptom.trouble else "")
+        if diagnosis.open is not None:
+            symptom, ruling = diagnosis.open
+            what = self._in_words(symptom, ending)
+            return StageEnd(doubt=f"{what}; {ruling.advice}", excused=(*excused, *ruling.record(what)))
+        unseen = [ending.services.unobservable, *ending.services.uncounted.values()]
+        return StageEnd(doubt=next(filter(None, unseen), ""), excused=tuple(excused))
+
+    def _in_words(self, symptom: Symptom, ending: Ending) -> str:
+        waited_s = max(ending.until_s, ending.services.watched_s) - ending.since_s
+        text = f"{symptom.clause} after {span(waited_s)}{symptom.detail}"
+        if not symptom.error:
+            return text
+        tally = ending.latest_tally(symptom.affected)
+        return f"{text}, {tally.failed} of the last {tally.requests}"
+
+    def downtime_since(self, began_s: float) -> str:
+        """How many of the load's requests have failed since a time, and for how long; empty if none has."""
+        requests = between(self._load.requests(), began_s, self._load.now_s())
+        tallies = self._baselines.tallies(requests)
+        failed_s = [request.sent_s for route in tallies for request in requests[route] if request.error]
+        if not failed_s:
+            return ""
+        sent = counted(total_of(tallies.values()).requests, "request")
+        return f"a downtime of {span(max(failed_s) - min(failed_s))}, in which {len(failed_s):,} of {sent} failed"

@@ -1,0 +1,47 @@
+"""Runs the user's steps of a backup or a restore in a private copy."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from blackstart._shared.credentials import redacted
+from blackstart.errors import InputError
+from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.judging.explanations import alarming_lines
+from chaos.playbook.passwords import masked, passwords_in
+from chaos.playbook.rehearsals import BackupProcedure, Step
+
+STEP_S = 1800.0
+
+
+class StepResult(NamedTuple):
+    """What has become of a step, as clauses without secrets. Both are empty if it has simply succeeded."""
+
+    failure: str = ""
+    warning: str = ""
+
+
+def refuse_steps_without_shell(sandbox: Sandbox, procedure: BackupProcedure) -> None:
+    """Raises :class:`InputError`. The step would fail, and that would be taken for a flaw of the backup."""
+    for name in dict.fromkeys(step.service for step in (*procedure.backup, *procedure.restore)):
+        if not sandbox.has_shell(name):
+            hint = "Run the step in another service that has a shell and mounts the same volume, or reaches the store."
+            raise InputError(f"a step of the backup cannot run in {name}, whose image has no 'sh'", hint=hint)
+
+
+def shown(sandbox: Sandbox, step: Step) -> str:
+    """A step's command without secrets."""
+    return sandbox.project.redact(masked(step.run))
+
+
+def run_step(sandbox: Sandbox, step: Step) -> StepResult:
+    has_succeeded, output = sandbox.run_shell(step.service, step.run, step.user, STEP_S)
+    output = redacted(output, passwords_in(step.run))
+    command = f"in {step.service}, '{shown(sandbox, step)}'"
+    if not has_succeeded:
+        return StepResult(failure=f"{command} has failed: {output}")
+    # With pipefail, which not every shell has, a sound 'yes | ...' would fail.
+    errors = alarming_lines(output) if "|" in step.run else []
+    if not errors:
+        return StepResult()
+    return StepResult(warning=f"{command} printed '{errors[-1]}', and a pipeline fails only if its last command does")

@@ -35,6 +35,11 @@ def bucket_ms(bucket: int) -> float:
     return ((SUB + (bucket & (SUB - 1)) + 1) << shift) / 1000
 
 
+def shortest_s(bucket: int) -> float:
+    """The lower edge of a bucket, in seconds: no request is called slow that was not."""
+    return bucket_ms(bucket - 1) / 1000
+
+
 def percentile_ms(histogram: dict[int, int], share: float) -> float | None:
     """The latency below which ``share`` of the operations lie; None for an empty histogram."""
     total = sum(histogram.values())
@@ -160,6 +165,8 @@ class RouteCount:
     bad: int = 0
     good_ms: float = 0.0
     error: str = ""
+    good_latency: dict[int, int] = field(default_factory=dict)
+    """The good answers by their :func:`bucket_of`."""
 
 
 class RouteSecond:
@@ -171,10 +178,14 @@ class RouteSecond:
     def complete(self, route: str, latency_ns: int, error: str | None) -> None:
         if route not in self.counts and len(self.counts) >= ROUTES_MAX:
             route = OTHER_ROUTES
-        count = self.counts.setdefault(route, RouteCount())
+        count = self.counts.get(route)
+        if count is None:
+            count = self.counts[route] = RouteCount()
         if error is None:
             count.good += 1
             count.good_ms = round(count.good_ms + latency_ns / 1e6, 2)
+            bucket = bucket_of(latency_ns)
+            count.good_latency[bucket] = count.good_latency.get(bucket, 0) + 1
         else:
             count.bad += 1
             count.error = error

@@ -23,7 +23,7 @@ from canaries.dashboard.words import (
     silence,
     zones_of,
 )
-from reports.alerts.usual import SLOW_SHARE, SUFFERERS_MIN
+from reports.harm.baseline import SLOW_SHARE, SUFFERERS_MIN
 from reports.metrics import SLOW_S
 from reports.phrases import ago, agreeing, counted, latency, named, shortened
 from reports.render.picture.shares import shown

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from canaries.dashboard.state import PageState
-from reports.drill.steps import STEPS
+from reports.drill.steps import STEPS, awaited
 from reports.drill.timeline import zone_at
 from reports.phrases import span
 
@@ -23,6 +23,7 @@ def drill(state: PageState) -> dict[str, Any] | None:
         "well_for": span(settings["well_for"]),
         "zone": zone_at(state.zero_wall or 0.0),
         "timeline": [row._asdict() | {"clock": row.clock} for row in rows],
+        "awaited": awaited(state.harmed_routes, state.unknown_routes),
         "times": _times(state),
     }
 

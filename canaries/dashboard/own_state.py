@@ -55,7 +55,7 @@ class OwnSystem:
         self.alerts: dict[tuple[object, ...], ActiveAlert] = {}
 
     def take_routes(self, t: float, routes: Mapping[str, Any]) -> None:
-        for name, count in msgspec.convert(routes, dict[str, RouteCount]).items():
+        for name, count in msgspec.convert(routes, dict[str, RouteCount], str_keys=True).items():
             if name in self.routes or len(self.routes) < ROUTES_MAX:
                 self.routes.setdefault(name, RouteHistory()).add(t, count)
 

@@ -66,6 +66,9 @@ class PageState(SystemState):
     _measured_rows: MeasuredRows = field(default_factory=MeasuredRows)
     incident: str = ""
     """A drill's last step: ``harm``, ``mitigated`` or ``expired``."""
+    harmed_routes: list[str] = field(default_factory=list)
+    unknown_routes: list[str] = field(default_factory=list)
+    """Both keep a drill's incident from being mitigated."""
     catalog: Catalog = field(default_factory=Catalog)
     places: Places | None = None
     actions: list[Action] = field(default_factory=list)
@@ -289,6 +292,10 @@ class PageState(SystemState):
     def _incident(self, t: float, event: Mapping[str, Any]) -> None:
         self.incident = str(event["state"])
 
+    def _awaited(self, t: float, event: Mapping[str, Any]) -> None:
+        self.harmed_routes = list(map(str, event["harmed"]))
+        self.unknown_routes = list(map(str, event["unknown"]))
+
     def _notify(self, t: float, event: Mapping[str, Any]) -> None:
         if event["result"] == "told":
             self.unreached.pop(str(event["receiver"]), None)
@@ -352,6 +359,7 @@ _HANDLERS = {
     "alert": PageState._alert,
     "alerts": PageState._alerts,
     "incident": PageState._incident,
+    "awaited": PageState._awaited,
     "canaries": PageState._canaries,
     "customers": PageState._customers,
     "notify": PageState._notify,

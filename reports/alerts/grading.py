@@ -10,7 +10,7 @@ from typing import Final
 from reports.alerts.harm import HarmMeter
 from reports.alerts.reasons import why_silent
 from reports.alerts.timeline import Watched
-from reports.alerts.usual import REQUESTS_MIN
+from reports.harm.baseline import REQUESTS_MIN
 from reports.phrases import counted, listed, seconds, shortened
 from reports.rundir import FaultRecord, Operation
 from reports.rundir.verdict import AlertGrade, AlertRecord, AlertReview, AlertWord, Harm
@@ -69,7 +69,7 @@ class _Fault:
         self._watched = watched
         self._gap = watched.gap_within(injected_s, end_s)
         self._harm = meter.harm(injected_s, healed_s, end_s)
-        self._is_measured = len(meter.sent_between(injected_s, healed_s)) >= REQUESTS_MIN
+        self._is_measured = meter.tally(injected_s, healed_s).requests >= REQUESTS_MIN
         self._alerts = [alert for alert in watched.alerts if injected_s <= alert.pending_s < end_s]
         self._fired = sorted((alert for alert in self._alerts if alert.fired_s is not None), key=attrgetter("paged_s"))
         self._paged = [alert for alert in self._fired if not alert.muted]

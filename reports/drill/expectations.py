@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final
 
 from reports.alerts.timeline import Watched
-from reports.drill.steps import ALERT, MITIGATED, STEPS, ResponseStep
+from reports.drill.steps import ALERT, MITIGATED, STEPS, ResponseStep, awaited
 from reports.phrases import seconds, span
 from reports.rundir import Expectation
 from reports.rundir.verdict import Incident
@@ -45,4 +45,6 @@ def _graded(
         return result(measured="not known", result="unknown", why=step.clause(incident))
     if step == ALERT and incident.mitigated_s is not None and incident.mitigated_s < (limit_s or 0.0):
         return result(measured=measured, result="unknown", why="the harm ended before an alert was due, and none came")
+    if step == MITIGATED and (routes := awaited(incident.harmed_routes, incident.unknown_routes)):
+        return result(measured=measured, result="failed", why=f"{step.missing}: {routes}")
     return result(measured=measured, result="failed", why=step.missing)

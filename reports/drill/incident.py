@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from reports.alerts.harm import HarmMeter
 from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.workloads.journey import LOST, NEVER_FINISHED
-from reports.metrics import is_good
 from reports.rundir import Event, Operation, Verdict
 from reports.rundir.entries import Entry
 from reports.rundir.verdict import Incident
@@ -54,6 +53,7 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
     if harm is None:
         return incident
     incident, harm_s = _with_harm(incident, sources, injected_s, harm["since_s"])
+    incident = _with_awaited_routes(incident, sources.events)
     entries = _before_the_truth(sources, zero_wall, injected_s)
     acknowledged = [entry for entry in entries if entry.mark == "acknowledged"]
     causes = [entry for entry in entries if entry.mark == "cause-found"]
@@ -79,24 +79,29 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
     meter = HarmMeter(sources.load, sources.start_ns, injected_s)
     mitigation = sources.step("mitigated")
     until_s = math.inf if mitigation is None else mitigation["since_s"] + 1
-    sufferers = [each for each in sources.load if meter.suffers(each) and meter.answered_s(each) >= seen_s]
-    times_s = [moment_s for moment_s in map(meter.sent_s, sufferers) if moment_s < until_s]
+    times_s = [each.sent_s for each in meter.sufferers() if each.ended_s >= seen_s and each.sent_s < until_s]
     times_s += [second for second in sources.skipped if seen_s <= second < until_s]
     first_s = min([*times_s, seen_s + LINE_S])
     harm_s = max(injected_s, first_s)  # a request that was under way is hurt from the injection on
     mitigated_s = None if mitigation is None else round(max([*times_s, harm_s]) - harm_s, 3)
-    sent = meter.sent_between(first_s, until_s)
-    failed = sum(not is_good(operation) for operation in sent)
+    tally = meter.tally(first_s, until_s)
     measured = replace(
         incident,
         harm_s=round(harm_s, 3),
         mitigated_s=mitigated_s,
-        sent=len(sent),
-        failed=failed,
-        slow=sum(map(meter.suffers, sent)) - failed,
+        sent=tally.requests,
+        failed=tally.failed,
+        slow=tally.slow,
         unsent=sum(count for second, count in sources.skipped.items() if harm_s - 1 <= second < until_s),
     )
     return measured, harm_s
+
+
+def _with_awaited_routes(incident: Incident, events: Sequence[Event]) -> Incident:
+    awaited = [event for event in events if event.get("event") == "awaited"]
+    if not awaited:
+        return incident
+    return replace(incident, harmed_routes=awaited[-1]["harmed"], unknown_routes=awaited[-1]["unknown"])
 
 
 def _before_the_truth(sources: Sources, zero_wall: float, injected_s: float) -> list[Entry]:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from reports.phrases import counted, listed, span
+from reports.phrases import counted, listed, shortened, span
 from reports.rundir.verdict import Incident
 
 
@@ -40,6 +41,16 @@ MITIGATED: Final = ResponseStep(
     "mitigated", "Time to mitigate", "the incident was mitigated", "the incident was not mitigated"
 )
 STEPS: Final = (ALERT, ACKNOWLEDGED, CAUSE, MITIGATED)
+
+
+def awaited(harmed: Sequence[str], unknown: Sequence[str]) -> str:
+    """The routes that keep an incident from being mitigated, as a clause; empty without any."""
+    clauses = []
+    if harmed:
+        clauses.append(f"no recovery of {shortened(harmed)}")
+    if unknown:
+        clauses.append(f"too few requests to judge {shortened(unknown)}")
+    return ", and ".join(clauses)
 
 
 def impact(incident: Incident) -> str:

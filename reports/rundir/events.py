@@ -53,6 +53,7 @@ section    title, lines: [str]: a section that the system adds to the report
 summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[Unix seconds, value], ...]}} or null:
            the system's own opening of the report. With across, that figure stands in the place of the time
 incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well; expired
+awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
 restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
 page       name, url: a page that is served during the run. The terminal prints it
 note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come

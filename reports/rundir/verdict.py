@@ -312,6 +312,10 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     slow: int = 0
     unsent: int = 0
     lost_writes: int | None = None
+    harmed_routes: list[str] = []
+    """Those that had not recovered when the incident ended."""
+    unknown_routes: list[str] = []
+    """Those that had had too few requests by then to be judged."""
 
 
 class CanaryLatency(msgspec.Struct, kw_only=True, frozen=True):

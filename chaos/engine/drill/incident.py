@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from chaos.engine.drill.recovery import RecoveryWatch, usual_in
 from chaos.engine.drill.restarts import RestartWatch
+from chaos.engine.load_recovery import BASELINE_S, RecoveryWatch
 from chaos.engine.system import Clock, Load
+from reports.harm.baseline import WHOLE_LOAD
+from reports.harm.course import State
+from reports.harm.recovery import Assessment
 from reports.rundir.events import Emit
-
-BASELINE_S = 120.0
 
 
 class IncidentWatch:
@@ -28,31 +29,48 @@ class IncidentWatch:
         self._start_boot_s = start_boot_s
         self._emit = emit
         self._recovery: RecoveryWatch | None = None
+        self._assessment = Assessment()
+        self._awaited = _awaited_in(self._assessment)
 
     def begin(self, targets: Collection[str]) -> None:
         """Call it just before the injection."""
         self.restarts.ignore(targets)
-        usual = usual_in(self._load.recent(BASELINE_S))
-        self._recovery = RecoveryWatch(usual, self._start_boot_s + self._clock.now(), self._well_for_s)
+        now_boot_s, before = self._start_boot_s + self._clock.now(), self._load.recent(BASELINE_S)
+        self._recovery = RecoveryWatch(self._load, self._clock, now_boot_s, before, calm_s=self._well_for_s)
 
     @property
     def has_hurt(self) -> bool:
-        return self._recovery is not None and self._recovery.harm_began is not None
+        return self._assessment.harm_began_s is not None
 
     def is_mitigated(self) -> bool:
-        """Read the load's latest seconds, and say whether it has been well for long enough after its harm."""
+        """Read the load's latest seconds, and say whether every route has been well for long enough after the harm."""
         assert self._recovery is not None
         had_hurt = self.has_hurt
-        self._recovery.take(self._load.recent(self._recovery.needs_s))
-        if not had_hurt and self._recovery.harm_began is not None:
-            self._emit("incident", state="harm", since_s=self._recovery.harm_began - self._start_boot_s)
-        return self._recovery.is_mitigated
+        self._assessment = self._recovery.look()
+        began_s = self._assessment.harm_began_s
+        if began_s is None:
+            return False
+        if not had_hurt:
+            self._emit("incident", state="harm", since_s=began_s - self._start_boot_s)
+        if (awaited := _awaited_in(self._assessment)) != self._awaited:
+            self._awaited = awaited
+            self._emit("awaited", **awaited)
+        return self._assessment.state is State.HEALTHY
 
     def end(self) -> None:
         """Call it just before what is left of the fault is reverted."""
-        assert self._recovery is not None
         self.restarts.close()
-        if self._recovery.is_mitigated:
-            self._emit("incident", state="mitigated", since_s=self._recovery.well_since - self._start_boot_s)
+        recovered_s = self._assessment.recovered_s
+        if self.has_hurt and recovered_s is not None:
+            self._emit("incident", state="mitigated", since_s=recovered_s - self._start_boot_s)
         else:
             self._emit("incident", state="expired")
+
+
+def _awaited_in(assessment: Assessment) -> dict[str, list[str]]:
+    """The fields of the event ``awaited``. A load without routes has none to name."""
+
+    def routes_in(state: State) -> list[str]:
+        return sorted(set(assessment.routes_in(state)) - {WHOLE_LOAD})
+
+    return {"harmed": routes_in(State.HARMED), "unknown": routes_in(State.UNKNOWN)}

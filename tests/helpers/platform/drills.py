@@ -4,13 +4,16 @@ import json
 import math
 from collections import defaultdict
 
+import msgspec
+
 from chaos.engine.game import GameDay
 from chaos.engine.load_window import within
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from cluster.gameday.planning.prepare import prepare
-from loadgen.stats import LoadSecond
+from loadgen.stats import LoadSecond, RouteSecond
 from reports.rundir.entries import FILE
+from reports.rundir.history import REQUEST
 from tests.helpers.platform.machines import PaperMachine
 from tests.helpers.platform.smallest_system import SmallestSystem, Store, Switches
 
@@ -34,33 +37,48 @@ def outage(begin_s, end_s, fate=FAILS):
 
 
 class Shop(Store):
-    """Its load sends ``rate`` reads a second. A fate of None sends nothing."""
+    """Its load sends ``rate`` reads a second. A fate of None sends nothing.
+
+    If ``fate_at`` has a function for each of several routes, it requests these in turn.
+    """
 
     def __init__(self, sim, run, fate_at, rate):
         super().__init__(sim, run)
         self._start_s = run.start_boot_s
-        self._fate_at, self._rate = fate_at, rate
+        self._has_routes = isinstance(fate_at, dict)
+        self._fates = list(fate_at.items()) if self._has_routes else [("unwritten", fate_at)]
+        self._rate = rate
+        self._routes = defaultdict(RouteSecond)
         self._sent = 0
         self._seconds = defaultdict(LoadSecond)
 
     def _catch_up(self):
         while (at_s := self._sent / self._rate) < self._clock.boot_s() - self._start_s:
+            key, fate_at = self._fates[self._sent % len(self._fates)]
             self._sent += 1
-            if fate := self._fate_at(at_s - INJECTED_S):
-                self._request(self._start_s + at_s, *fate)
+            if fate := fate_at(at_s - INJECTED_S):
+                self._request(key, self._start_s + at_s, *fate)
 
-    def _request(self, boot_s, outcome, took_s):
-        number = self._history.invoke("get", "load", "unwritten", None, az="a", t_ns=round(boot_s * 1e9))
+    def _request(self, key, boot_s, outcome, took_s):
+        op = REQUEST if self._has_routes else "get"
+        number = self._history.invoke(op, "load", key, None, az="a", t_ns=round(boot_s * 1e9))
         self._history.complete(number, outcome, t_ns=round((boot_s + took_s) * 1e9))
         self._seconds[math.floor(boot_s)].sent += 1
-        self._seconds[math.floor(boot_s + took_s)].complete("get", outcome, round(took_s * 1e9))
+        self._seconds[math.floor(boot_s + took_s)].complete(op, outcome, round(took_s * 1e9))
+        error = None if outcome == "ok" else "HTTP 500"
+        self._routes[math.floor(boot_s + took_s)].complete(key, round(took_s * 1e9), error)
+
+    def _line(self, at):
+        line = {"az": "a", "second": at, "boot": at, **self._seconds[at].line()}
+        if self._has_routes:
+            line["routes"] = json.loads(msgspec.json.encode(self._routes[at].counts))
+        return line
 
     def recent(self, seconds):
         self._catch_up()
         now_s = self._clock.boot_s()
         ended = range(round(max(self._start_s, now_s - seconds - 1)), math.floor(now_s))
-        lines = [{"az": "a", "second": at, "boot": at, **self._seconds[at].line()} for at in ended]
-        return within({"a": lines}, now_s, seconds)
+        return within({"a": list(map(self._line, ended))}, now_s, seconds)
 
     def stop(self):
         self._catch_up()
@@ -78,10 +96,10 @@ class DrilledSystem(SmallestSystem):
         self.switches = Switches(self.store)
 
 
-def play(folder, fate_at, *, more="", entries=(), rate=10, actions=()):
+def play(folder, fate_at, *, more="", entries=(), rate=10, actions=(), playbook=PLAYBOOK):
     """``entries`` are ``(seconds from the injection, mark, text)``; ``actions`` are ``(seconds, function)``."""
     path = folder / "secret-file.yaml"
-    path.write_text(PLAYBOOK + more)
+    path.write_text(playbook + more)
     prepared, stop = prepare(str(path), seed=987654), StopRequest()
     system = DrilledSystem(prepared.plan.nodes, stop, fate_at, rate)
     pending = list(actions)

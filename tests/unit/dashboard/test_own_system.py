@@ -12,7 +12,7 @@ from reports.rundir import NodeInfo, Plan, RunDir
 RULES = [{"name": name, "labels": {}, "query": "up", "for_s": 0, "interval_s": 1} for name in ("ShopDown", "Disk")]
 WATCH = {"event": "alerts", "state": "begin", "rules": RULES, "alertmanager": False, "pages": '{severity="page"}'}
 FAULT = {"event": "fault", "name": "it hangs", "fault_kind": "pause", "targets": ["db"], "state": "injected"}
-WELL, FAILING = {"good": 5, "good_ms": 25.0}, {"bad": 5, "error": "HTTP 503"}
+WELL, FAILING = {"good": 5, "good_ms": 25.0, "good_latency": {"81": 5}}, {"bad": 5, "error": "HTTP 503"}
 
 
 def firing(severity):

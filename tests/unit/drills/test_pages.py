@@ -26,7 +26,7 @@ PUBLIC = "drill.example.org"
 @pytest.fixture
 def run(tmp_path):
     """A drill in the middle of its fault."""
-    _, run = play(tmp_path, outage(0, 30))
+    _, run = play(tmp_path, {"GET /cart": outage(0, 30)})
     lines = run.events.read_text().splitlines(keepends=True)
     run.events.write_text("".join(line for line in lines if json.loads(line)["t"] < 30))
     run.verdict.unlink()
@@ -82,6 +82,10 @@ def test_players_see_nothing_of_the_plan_until_it_is_revealed(pages):
     assert secrets_in(players.everything()) == []
     assert facilitator.enter("reveal", "") == 201
     wait_until(lambda: "secret fault" in players.everything())
+
+
+def test_only_the_facilitator_sees_which_routes_are_awaited(pages):
+    assert ["no recovery of GET /cart" in page.everything() for page in pages] == [False, True]
 
 
 def test_the_usual_dashboard_keeps_the_secret_and_only_reads(run):

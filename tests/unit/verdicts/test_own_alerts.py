@@ -51,13 +51,14 @@ def watched(*events, errors=None, series=((0, 60),)):
     return watched_in([begin, *events, end])
 
 
-def load(fails=lambda at_s: False, took_s=lambda at_s: 0.01):
+def load(fails=lambda at_s: False, took_s=lambda at_s: 0.01, route="GET /"):
     operations = []
     for number in range(600):
         at_s = number / 10
         times = {"intended_ns": at_s * 1e9, "answered_ns": (at_s + took_s(at_s)) * 1e9}
         outcome = "unknown" if fails(at_s) else "ok"
-        operations.append(SimpleNamespace(outcome=outcome, condition_failed=False, cancelled=False, **times))
+        answer = {"outcome": outcome, "error": None, "condition_failed": False, "cancelled": False}
+        operations.append(SimpleNamespace(op="request", key=route, **answer, **times))
     return operations
 
 
@@ -80,6 +81,10 @@ LAPSES = (alert(14, "pending") | {"for_s": 8}, alert(17, "inactive"))
         ((), OUTAGE, "missed"),
         ((), load(), "quiet"),
         ((), [], "unknown"),
+        ((), OUTAGE + load(fails=lambda at_s: True, route="GET /old"), "missed"),
+        ((), load(fails=lambda at_s: True), "unknown"),
+        ((), load(took_s=lambda at_s: 8 if at_s > 12 else 0.01, route="GET /cart") + 11 * load(), "missed"),
+        ((), load(took_s=lambda at_s: 2 if at_s > 12 else 0.01) + load(took_s=lambda at_s: 3, route="/a"), "missed"),
         ((gap(20),), OUTAGE, "unknown"),
         ((gap(20),), load(), "unknown"),
         ((alert(1, "firing"),), OUTAGE, "missed"),
@@ -108,6 +113,12 @@ def test_the_times_of_a_grade_and_what_was_firing_before():
     assert late.delay_s == 13
     (pending,) = review(watched(alert(14, "pending")), [FAULT], OUTAGE, 0).faults
     assert "would have fired 302.0 s after the harm began" in pending.text
+
+
+def test_stray_errors_of_another_route_do_not_move_the_beginning_of_harm():
+    stray = load(fails=lambda at_s: at_s % 2 == 0, route="GET /other")
+    (grade,) = review(watched(*FIRES), [FAULT], OUTAGE + stray, 0).faults
+    assert (grade.harm.began_s, grade.harm.ended_s) == (12, 29.9)
 
 
 def test_an_alert_that_an_earlier_fault_has_left_on_is_neither_praised_nor_blamed():

@@ -6,10 +6,10 @@ from collections.abc import Collection, Sequence
 from functools import partial
 
 from blackstart.excuses import Excuse
+from chaos.systems.dead_routes import dead_routes
 from chaos.systems.health import TargetHealth
 from reports.phrases import every, shortened
 from reports.rundir import CheckResult, Event, Operation
-from reports.rundir.history import REQUEST
 
 RECOVERED = "recovered"
 _PATIENCE = "if the system only recovers slowly, raise report.after"
@@ -52,12 +52,7 @@ def still_failing(events: Sequence[Event], operations: Sequence[Operation], dama
     since = [operation for operation in counted if operation.ended_ns > healing_ns]
     if since and all(operation.outcome != "ok" for operation in since):
         return f"no request succeeded after the last fault; {_PATIENCE}"
-    # A request that was sent during the fault says nothing against a rarely called route.
-    tried = {operation.key for operation in since if operation.op == REQUEST and operation.invoked_ns > healing_ns}
-    if broken := sorted(tried & (_working_routes(counted) - _working_routes(since))):
-        return f"no request for {shortened(broken)} succeeded after the last fault; {_PATIENCE}"
+    injections = [event["boot"] for event in events if event["event"] == "fault" and event["state"] == "injecting"]
+    if dead := dead_routes(counted, min(injections + healings), healings[-1]):
+        return f"no request for {shortened(dead)} succeeded after the last fault; {_PATIENCE}"
     return None
-
-
-def _working_routes(operations: Sequence[Operation]) -> set[str]:
-    return {operation.key for operation in operations if operation.op == REQUEST and operation.outcome == "ok"}

@@ -108,11 +108,26 @@ def request(second, outcome, route="GET /", node="web"):
         ([request(6, "failed", "POST /order"), request(7, "ok", "POST /order")], None),
         ([request(4, "failed", "POST /order"), request(6, "ok")], None),
         ([request(6, "ok"), request(7, "failed", "GET /never-worked")], None),
+        ([request(6, "ok"), *(request(at, "failed") for at in range(7, 20))], "no request for GET / succeeded"),
+        ([request(6, "ok"), request(19, "failed")], None),
+        (
+            [request(3, "ok", "GET /?a"), request(6, "ok"), request(7, "failed", "GET /?a")],
+            "no request for GET /?a succeeded",
+        ),
     ],
 )
 def test_each_route_that_worked_must_work_again_after_the_last_fault(later, message):
     found = still_failing(HEALING, [request(1, "ok"), request(2, "ok", "POST /order"), *later], ())
     assert (found and found.partition(" after")[0]) == message
+
+
+@pytest.mark.parametrize(("failures", "is_dead"), [(1, False), (3, True)])
+def test_reads_do_not_hide_that_no_write_succeeds_any_more(failures, is_dead):
+    def at(second, op, outcome="ok"):
+        return operation(op, second, second * 10**9, second * 10**9 + 1, outcome=outcome)
+
+    writes = [at(7 + number, "put", "fail") for number in range(failures)]
+    assert bool(still_failing(HEALING, [at(1, "put"), at(2, "get"), at(6, "get"), *writes], ())) == is_dead
 
 
 @pytest.mark.excuse("damaged-node")

@@ -180,6 +180,7 @@ def _loss(allowed: int, checks: Sequence[CheckResult], plan: Plan) -> Expectatio
 
 _QUERIES = {
     "availability": "the load's availability at that moment",
+    "route-availability": "the load's lowest availability",
     "operations-per-second": "good operations a second",
     "latency": "latency",
 }

@@ -267,7 +267,7 @@ class GameDay:
 
     def _method(self) -> None:
         assert self.method is not None
-        self.monitor.phase = "during"
+        self.monitor.faults_begin()
         with self._incident_watched(self.method):
             self.method.play(self.system.scheduler)
 
@@ -291,7 +291,7 @@ class GameDay:
 
     def _steady_after(self) -> None:
         assert self.parts is not None
-        self.monitor.phase = "after"
+        self.monitor.faults_end(self._boot_s())
         if self.parts.has_given_up():
             self.beyond_recovery.set()
         healed_s = self.clock.now()

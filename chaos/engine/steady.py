@@ -7,11 +7,13 @@ from typing import Literal
 
 from chaos.engine.load_window import LoadWindow
 from chaos.engine.probes.outside import OutsideProbes, ProbeReading
+from chaos.engine.probes.routes import RouteProbe
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Clock, Parts
 from chaos.playbook.model import Playbook
 from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolerance, holds
 from reports.customers import is_of_customers
+from reports.phrases import shortened
 from reports.rundir.events import Emit
 
 WINDOW_S = 4.0
@@ -44,7 +46,22 @@ class Monitor:
         self._no_data_since: dict[str, float] = {}
         self._recorded: dict[tuple[int, When], tuple[bool, bool]] = {}
         self._outside = OutsideProbes(parts.probe_target)
+        self._routes = RouteProbe(parts.load, clock)
         self._deadline = clock.now() + playbook.safety.max_duration
+
+    @property
+    def _judges_routes(self) -> bool:
+        return any(probe.query == "route-availability" for probe in self.playbook.steady_state_hypothesis.probes)
+
+    def faults_begin(self) -> None:
+        self.phase = "during"
+        if self._judges_routes:
+            self._routes.faults_begin()
+
+    def faults_end(self, now_boot_s: float) -> None:
+        self.phase = "after"
+        if self._judges_routes:
+            self._routes.faults_end(now_boot_s)
 
     def edge(self, when: When, seconds: float) -> list[str]:
         """Evaluate the steady-state probes due before or after the actions; return a message for each failure."""
@@ -55,7 +72,9 @@ class Monitor:
         ]
 
     def holds(self, seconds: float) -> bool:
-        """Whether :meth:`edge` would find no failure now. Nothing is recorded."""
+        """Whether :meth:`edge` would find no failure now, and no route is awaited. Nothing is recorded."""
+        if self._routes.is_recovering():
+            return False
         probes = (probe for probe in self.playbook.steady_state_hypothesis.probes if probe.mode != "during")
         return all((it := self._read(probe, min(seconds, WINDOW_S), wait=True)) and it.ok for probe in probes)
 
@@ -77,6 +96,8 @@ class Monitor:
     def _read(self, probe: SteadyStateProbe, seconds: float = WINDOW_S, *, wait: bool) -> ProbeReading | None:
         if probe.outside:
             return self._outside.read(probe) if wait else self._outside.latest(probe)
+        if probe.query == "route-availability":
+            return self._compare_routes(probe.wants(), seconds)
         if probe.query is not None:
             return self._compare(probe.query, probe.wants(), seconds)
         on = self.is_firing(str(probe.alarm))
@@ -90,6 +111,17 @@ class Monitor:
         if value is None:
             return ProbeReading(False, None, no_data=True)
         return ProbeReading(holds(value, tolerance), f"{value:,.1f} ms" if query == "latency" else round(value, 5))
+
+    def _compare_routes(self, tolerance: str, seconds: float) -> ProbeReading:
+        """The reading of the worst harmed route, or else of the whole load, which has the unanswered requests too."""
+        shares = self._routes.shares()
+        if failing := [route for route, share in shares.harmed.items() if not holds(share, tolerance)]:
+            lowest = min(shares.harmed[route] for route in failing)
+            return ProbeReading(False, f"{round(lowest, 5):g} ({shortened(sorted(failing))})")
+        whole = self._compare("availability", tolerance, seconds)
+        if whole.ok and shares.unseen:
+            return ProbeReading(False, f"unknown (too few requests for {shortened(shares.unseen)})", no_data=True)
+        return whole
 
     def _measure(self, query: Query, quantile: float, seconds: float) -> float | None:
         if query == "redundancy":

@@ -40,6 +40,7 @@ def _alarm_name(name: str) -> str:
 
 AlarmName = Annotated[str, Field(min_length=1), AfterValidator(_alarm_name)]
 Query = Literal["availability", "operations-per-second", "redundancy", "latency"]
+ProbeQuery = Literal[Query, "route-availability"]
 
 
 class Tolerance(NamedTuple):
@@ -73,7 +74,8 @@ def outcomes(query: str, comparison: str, run_s: float = math.inf) -> set[bool]:
         raise ValueError("latency is compared like 'p99 <= 200ms'")
     if query != "latency" and (wanted.quantile or wanted.unit):
         raise ValueError(f"'{comparison}' is for 'query: latency'; {query} is a plain number")
-    highest = {"availability": 1.0, "redundancy": 1.0, "latency": run_s * 1000}.get(query, math.inf)
+    ceilings = {"availability": 1.0, "route-availability": 1.0, "redundancy": 1.0, "latency": run_s * 1000}
+    highest = ceilings.get(query, math.inf)
     lowest = -math.inf if query == "promql" else 0.0
     return {wanted.compare(value, wanted.limit) for value in (lowest, min(wanted.limit, highest), highest)}
 
@@ -93,7 +95,7 @@ class SteadyStateProbe(Question):
     """One steady-state check."""
 
     name: str = Field(pattern=NAME_PATTERN, description="its name in the report")
-    query: Query | None = Field(default=None, description="a metric of the load or the nodes")
+    query: ProbeQuery | None = Field(default=None, description="a metric of the load or the nodes")
     promql: str | None = Field(default=None, description="a query whose every series must be within the tolerance")
     prometheus: Url | None = Field(default=None, description="the server for 'promql'")
     alarm: AlarmName | None = Field(default=None, description="an alarm or an alert of yours that must not be firing")
@@ -133,6 +135,8 @@ class SteadyStateProbe(Question):
     def is_complete(self) -> SteadyStateProbe:
         if bool(self.query or self.promql) != (self.tolerance is not None):
             raise ValueError("'query' and 'promql' need a 'tolerance', and no other probe has one")
+        if self.query == "route-availability" and self.mode != "edge":
+            raise ValueError("'route-availability' compares the load after the faults with before: use 'mode: edge'")
         if (self.promql is None) != (self.prometheus is None):
             raise ValueError("'promql' and 'prometheus' go together")
         if self.node is None and (self.tcp or ADDRESS in super().asks()):

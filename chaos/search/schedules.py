@@ -103,7 +103,7 @@ class Playbooks:
         budget = exploring.budget or (NO_LIMIT if is_private else Budget())
         probes = [
             {"name": "healthy", "query": "redundancy", "tolerance": ">= 1"},
-            {"name": "serving", "query": "availability", "tolerance": f">= {exploring.availability:g}"},
+            {"name": "serving", "query": "route-availability", "tolerance": f">= {exploring.availability:g}"},
         ]
         self._frame: Document = {
             "load": _fields_of(exploring.load) if exploring.load else _load_for(load),

@@ -26,7 +26,10 @@ class Exploring(Strict):
         default=None, description="the blast radius; by default none on a private copy, and else a playbook's"
     )
     availability: float = Field(
-        default=0.9, gt=0, le=1, description="the share of operations that must succeed before and after the faults"
+        default=0.9,
+        gt=0,
+        le=1,
+        description="the share of operations that must succeed before the faults, and on each route after them",
     )
     load: LoadSpec | None = Field(default=None, description="as in a playbook; by default, what suits load.timeout")
     reset: list[str] | None = Field(

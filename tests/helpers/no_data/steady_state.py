@@ -10,7 +10,7 @@ from unittest import mock
 from chaos.engine.probes.asking import ProbeTarget
 from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
-from chaos.playbook.probes import Query, SteadyStateProbe
+from chaos.playbook.probes import ProbeQuery, Query, SteadyStateProbe
 from cluster.gameday.reports import throttling
 from reports.drill import expectations as drill
 from reports.expectations import Measurements, grade
@@ -42,7 +42,8 @@ def registered() -> set[str]:
         *(f"data.{name}" for name in DataPromise.model_fields),
         *Expect.model_fields.keys() - {"recovery", "data"} - COVERED_BY_ALARMS,
     }
-    return {f"{kind} {way}" for kind in ("probe", "stop") for way in ways} | {f"expect {name}" for name in expected}
+    probes = {f"probe {way}" for way in (*ways, *get_args(ProbeQuery))}
+    return probes | {f"stop {way}" for way in ways} | {f"expect {name}" for name in expected}
 
 
 def hang(it: Monitored) -> Monitored:
@@ -69,6 +70,13 @@ def result_after(it: Monitored) -> str:
 def probe_of_the_load(query: str, load: str, _: Path) -> str:
     it = probed(f"query: {query}, tolerance: '{TOLERANCES[query][0]}'")
     return result_after(LOADS[load](it.run(5, lambda: second(ok=9))))
+
+
+def probe_of_routes(load: str, _: Path) -> str:
+    it = probed("query: route-availability, tolerance: '>= 0.5'").run(5, lambda: second(ok=9))
+    it.monitor.faults_begin()
+    it.monitor.faults_end(it.now)
+    return result_after(LOADS[load](it))
 
 
 def stop_of_the_load(query: str, load: str, _: Path) -> str:
@@ -124,6 +132,7 @@ CASES = {
         for kind, case in (("probe", probe_of_the_load), ("stop", stop_of_the_load))
         for query in TOLERANCES
     },
+    "probe route-availability": {load: partial(probe_of_routes, load) for load in LOADS},
     **{f"probe {way}": {"unanswered": partial(outside_probe, way), "late": never_read} for way in OUTSIDE},
     **{f"stop {way}": {"unanswered": partial(outside_stop, way)} for way in OUTSIDE},
     **{

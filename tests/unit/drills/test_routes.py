@@ -21,7 +21,7 @@ def half_repaired(orders_fail_until_s):
 
 
 def test_routes_that_never_worked_do_not_hide_one_that_stays_dead(tmp_path):
-    verdict, run = play(tmp_path, half_repaired(NEVER))
+    verdict, run = play(tmp_path, half_repaired(NEVER), rate=7)
     incident = verdict.incident
     assert (verdict.verdict, incident.harmed_routes, incident.unknown_routes) == ("failed", ["POST /orders"], [])
     assert "the incident was not mitigated: no recovery of POST /orders" in verdict.why[0]
@@ -37,7 +37,7 @@ def test_routes_that_never_worked_need_no_repair_and_are_no_impact(tmp_path):
 
 
 def test_one_slow_route_of_twelve_is_not_mitigated(tmp_path):
-    verdict, _ = play(tmp_path, sound_after(20, 11) | {"GET /cart": outage(0, NEVER, ("ok", 8.0))}, rate=12)
+    verdict, _ = play(tmp_path, sound_after(20, 11) | {"GET /cart": outage(0, NEVER, ("ok", 8.0))}, rate=7)
     assert (verdict.verdict, verdict.incident.harmed_routes) == ("failed", ["GET /cart"])
 
 

@@ -30,7 +30,7 @@ def playbook(**explore):
 
 
 def played(folder, cart, rate=24, **explore):
-    """The state of the claim, the verdict's reasons, and how long the run has waited. Eleven other routes recover at once."""
+    """The claim's state, the verdict's reasons, and the seconds of waiting. Eleven other routes recover at once."""
     routes = {f"GET /{number}": outage(0, FAULT_S) for number in range(11)} | {"POST /cart": cart}
     verdict, run = play(folder, routes, rate=rate, playbook=playbook(**explore))
     began_s, ended_s = (event["t"] for event in read_events(run.events)[0] if event.get("phase") == "steady-after")

@@ -73,6 +73,8 @@ class Monitor:
 
     def holds(self, seconds: float) -> bool:
         """Whether :meth:`edge` would find no failure now, and no route is awaited. Nothing is recorded."""
+        if self.phase == "before" and self._judges_routes and not self._routes.has_baseline():
+            return False
         if self._routes.is_recovering():
             return False
         probes = (probe for probe in self.playbook.steady_state_hypothesis.probes if probe.mode != "during")
@@ -119,6 +121,9 @@ class Monitor:
             lowest = min(shares.harmed[route] for route in failing)
             return ProbeReading(False, f"{round(lowest, 5):g} ({shortened(sorted(failing))})")
         whole = self._compare("availability", tolerance, seconds)
+        if not whole.ok and self._routes.is_recovering() and self._routes.latest_s > seconds:
+            # The wait has ended at no chosen moment, and a few seconds may have many stray errors by chance.
+            whole = self._compare("availability", tolerance, self._routes.latest_s)
         if whole.ok and shares.unseen:
             return ProbeReading(False, f"unknown (too few requests for {shortened(shares.unseen)})", no_data=True)
         return whole

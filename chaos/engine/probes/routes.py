@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from chaos.engine.load_recovery import BASELINE_S, RecoveryWatch
+from chaos.engine.load_window import answered
 from chaos.engine.system import Clock, Line, Load
+from reports.harm.baseline import SUFFERERS_MIN
 from reports.harm.course import State
-from reports.harm.limits import latest_requests
+from reports.harm.limits import LATEST_MAX_S, latest_requests
+
+BASELINE_REQUESTS: Final = 100
+"""Fewer may miss routes, or stray errors, which would then be taken for harm."""
 
 
 class RouteShares(NamedTuple):
     """What is known of the routes that have not recovered."""
 
     harmed: dict[str, float]
-    """The share of each one's latest requests that have succeeded."""
+    """The share of each one's latest requests that have succeeded, unless only one or two of more have failed."""
     unseen: list[str]
     """Those that were last seen failing or harmed, and have had too few requests since to be judged."""
 
@@ -32,6 +37,9 @@ class RouteProbe:
         self._faults_began_s = 0.0
         self._watch: RecoveryWatch | None = None
 
+    def has_baseline(self) -> bool:
+        return sum(map(answered, self._load.recent(BASELINE_S))) >= BASELINE_REQUESTS
+
     def faults_begin(self) -> None:
         self._before = self._load.recent(BASELINE_S)
         self._faults_began_s = self._clock.now()
@@ -45,6 +53,13 @@ class RouteProbe:
         with self._lock:
             return self._watch is not None and self._watch.look().state is not State.HEALTHY
 
+    @property
+    def latest_s(self) -> float:
+        """The length of the later half of the wait, as far as it shows how the load has ended."""
+        if self._watch is None:
+            return 0.0
+        return min(LATEST_MAX_S, (self._watch.until - self._watch.since) / 2)
+
     def shares(self) -> RouteShares:
         shares = RouteShares({}, [])
         if self._watch is None:
@@ -54,13 +69,12 @@ class RouteProbe:
         for route in assessment.routes_in(State.HARMED):
             latest = latest_requests(requests[route], self._watch.since, self._watch.until)
             tally = self._watch.baselines.routes[route].tally(latest)
-            if tally.requests:
-                shares.harmed[route] = (tally.requests - tally.failed) / tally.requests
-            else:
+            if not tally.requests:
                 shares.unseen.append(route)
+            elif tally.failed >= min(SUFFERERS_MIN, tally.requests):
+                shares.harmed[route] = (tally.requests - tally.failed) / tally.requests
         for route in assessment.routes_in(State.UNKNOWN):
-            # A rare route, such as a login, may never have enough requests. It will do that its last one has worked.
-            sent = requests.get(route)
-            if not sent or sent[-1].error:
+            # A rare route, such as a login, may never have enough requests. It will do that one has worked.
+            if all(request.error for request in requests.get(route, ())):
                 shares.unseen.append(route)
         return shares

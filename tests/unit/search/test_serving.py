@@ -1,5 +1,7 @@
 """Whether a system serves again after the faults of a search's playbook."""
 
+from random import Random
+
 import pytest
 import yaml
 
@@ -15,15 +17,16 @@ FAULT_S, NEVER = 5, 999
 CLAIM = "steady-state:serving-after"
 
 
-def playbook(**explore):
-    """The steady state of a search, around one fault."""
+def playbook(baseline_s=3, **explore):
+    """The steady state of a search, around one fault that comes at ``INJECTED_S`` if the baseline takes so long."""
     text = Playbooks(Exploring(survives=["crash"], **explore), OwnLoad(client="etcd"), is_private=True).of([], "t")
+    hypothesis = yaml.safe_load(text)["steady-state-hypothesis"]
     document = {
         "title": "t",
         "canaries": {"enabled": False},
-        "steady-state-hypothesis": yaml.safe_load(text)["steady-state-hypothesis"],
+        "steady-state-hypothesis": hypothesis | {"settle": baseline_s - 3},
         "targets": {"b": {"select": "az=b"}},
-        "method": [{"action": "power-off", "targets": "b", "at": INJECTED_S - 3, "for": FAULT_S}],
+        "method": [{"action": "power-off", "targets": "b", "at": INJECTED_S - baseline_s, "for": FAULT_S}],
         "report": {"before": 3, "after": 3},
     }
     return yaml.safe_dump(document)
@@ -71,6 +74,23 @@ def test_a_route_that_stays_slow_is_awaited_but_is_no_finding(tmp_path):
 def test_a_route_that_was_last_seen_failing_proves_nothing(tmp_path):
     state, _, _ = played(tmp_path, lambda at_s: FINE if at_s < 0 else FAILS if at_s < 3 else None)
     assert state == "untested"
+
+
+@pytest.mark.parametrize(("rate", "baseline_s"), [(60, 3), (10, 11), (1, 15)])
+def test_the_faults_wait_for_a_baseline_as_long_as_the_load_may_settle(tmp_path, rate, baseline_s):
+    verdict, _ = play(tmp_path, outage(0, 0), rate=rate, playbook=playbook(INJECTED_S))
+    assert verdict.faults[0].injected_s == pytest.approx(baseline_s, abs=1)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_stray_errors_are_no_finding(tmp_path, seed):
+    random = Random(seed)
+
+    def fate_at(at_s):
+        return FAILS if random.random() < 0.05 else FINE
+
+    verdict, _ = play(tmp_path, {f"GET /{number}": fate_at for number in range(12)}, playbook=playbook(INJECTED_S))
+    assert verdict.verdict == "passed", verdict.why
 
 
 def test_routes_are_judged_only_after_the_faults():

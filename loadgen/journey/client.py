@@ -15,7 +15,7 @@ from blackstart.client import Client, Invocation
 from loadgen.journey.answers import Answer, Item, Unreadable
 from loadgen.journey.file import PAGE_INDEX, Journey, JourneyFile, Lookup, Request
 from loadgen.journey.session import Listener, Names, NotCaptured, Session, SessionLost, SharedLogin
-from loadgen.journey.site import Failed, NotLookedUp, Refused, Site
+from loadgen.journey.site import Denied, Failed, NotLookedUp, Refused, Site
 from loadgen.journey.templates import Value
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.workloads.journey import NOT_LOOKED_UP, Terms, Written, has_several_writes, ids_of, values_in
@@ -157,7 +157,7 @@ def _despite_expiry(requests: Callable[[], object]) -> object:
     try:
         return requests()
     except SessionLost as error:  # right after a login, so it is about the item
-        raise Refused(str(error)) from None
+        raise Denied(str(error)) from None
 
 
 def _repeatable(
@@ -327,7 +327,8 @@ def _require_success(session: Session, lookup: Lookup, answer: Answer, names: Na
         session.require_success(lookup, answer, names, redirect_succeeds=False)
     except Failed as error:
         if answer.status in MAY_MEAN_ABSENT and session.journey.names_the_write(lookup):
-            raise Refused(str(error)) from None
+            kind = Denied if answer.status < 500 else Refused
+            raise kind(str(error)) from None
         raise
 
 

@@ -15,6 +15,7 @@ from blackstart._shared import timekeeping
 from blackstart.workload import Completion
 from loadgen.journey.list_gaps import lacking_in_between
 from loadgen.journey.read_back import witnessed_read
+from loadgen.journey.refusals import Reading, last_readings, may_have_expired
 from loadgen.journey.site import Failed, Refused
 from loadgen.journey.updates import Shown, read_item
 from loadgen.journey.visitor import Visitor
@@ -28,6 +29,8 @@ PAUSES_S = (1.0, 5.0)
 PROGRESS_S = 15.0
 CROWDING_WRITES = 20
 """If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
+NEW_WITNESSES = 20
+"""So many new writes must be read before a refusal is believed. Some would meet a shard or replica that is broken."""
 WITNESSES = 50
 """So many writes that are there must be found by a request, before it is believed that another is missing."""
 LACKS_IN_BETWEEN = "it lacks writes that their reads show, between others that it has; if it has pages, give it 'next'"
@@ -106,6 +109,41 @@ class FinalReads:
             self._count_copies()
             # The list may show an item whose attachment is gone. Only a read can say that it has come after all.
             self._read_again(missing)
+
+    def settle_refusals(self) -> None:
+        """After :meth:`run`, record as missing the writes whose reads stay refused while new writes are read."""
+        refused = [written for written in self.writes if self._is_only_refused(written)]
+        if not refused:
+            return
+        self._await_background_work(refused)
+        # Earlier writes would not do: a cache may show them while the store is down.
+        witnesses = self._write_anew(NEW_WITNESSES)
+        if sum(bool(self.sightings[written.value]) for written in witnesses) < NEW_WITNESSES:
+            return
+        present = [written for written in self.writes if self.sightings.get(written.value)]
+        for reading in last_readings(refused, witnesses, self._readings_of, PAUSES_S[0]):
+            if may_have_expired(reading, present):
+                continue
+            error = str(reading.refusal) if reading.refusal else None
+            self.sightings[reading.written.value] = reading.is_shown
+            completion = Completion("ok", int(reading.is_shown), error)
+            self._value_log.looked("read", reading.written.value, reading.began_ns, completion)
+
+    def _is_only_refused(self, written: Written) -> bool:
+        return written.value in self._refused and self.sightings[written.value] is None
+
+    def _readings_of(self, writes: Sequence[Written]) -> list[Reading]:
+        """Read without a record. A write that is given several times is read as often."""
+
+        def read(visitor: Visitor, written: Written) -> Reading:
+            began_ns = boot_ns()
+            try:
+                return Reading(written, began_ns, written.value in visitor.look("read", written, written.value))
+            except Refused as refusal:
+                return Reading(written, began_ns, refusal=refusal)
+
+        results = self._in_order(writes, read, "reading what was refused")
+        return [result or Reading(written, boot_ns()) for written, result in zip(writes, results, strict=True)]
 
     def _read_again(self, missing: Sequence[Written]) -> None:
         if self._witness is not None and "read" not in self._terms.shared:
@@ -269,7 +307,7 @@ class FinalReads:
         """A job that is delivered again makes its second copy long after the first."""
         due_s = max((written.due_s for written in writes), default=0.0)
         while (left_s := due_s - boot_s()) > 0:
-            self._progress(f"waiting {span(left_s)} for second copies, as long as 'within' allows the work to take")
+            self._progress(f"waiting {span(left_s)} for work in the background, as long as 'within' allows")
             timekeeping.sleep(min(left_s, PAUSES_S[0]))
 
     def _count_copies(self) -> None:
@@ -380,7 +418,12 @@ class FinalReads:
     def _for_each(
         self, writes: Sequence[Written], work: Callable[[Visitor, Written], T], doing: str
     ) -> dict[str, T | None]:
-        """The result for each value; None where the work has failed, or was given up because nothing succeeds."""
+        """The results of :meth:`_in_order`, by value."""
+        results = self._in_order(writes, work, doing)
+        return {written.value: result for written, result in zip(writes, results, strict=True)}
+
+    def _in_order(self, writes: Sequence[Written], work: Callable[[Visitor, Written], T], doing: str) -> list[T | None]:
+        """The result for each write; None where the work has failed, or was given up because nothing succeeds."""
         self._answered_s = boot_s()
 
         def attempt(written: Written) -> T | None:
@@ -396,9 +439,9 @@ class FinalReads:
             self._answered_s = boot_s()
             return result
 
-        results: dict[str, T | None] = {}
-        for written, result in zip(writes, timekeeping.at_once(attempt, writes, VISITORS), strict=True):
-            results[written.value] = result
+        results: list[T | None] = []
+        for result in timekeeping.at_once(attempt, writes, VISITORS):
+            results.append(result)
             self._progress(f"{doing}: {len(results):,} of {counted(len(writes), 'write')}")
         return results
 

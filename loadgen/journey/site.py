@@ -33,6 +33,10 @@ class Refused(Failed):
     """The application has answered a read with an error of its own. Some do so for an item that does not exist."""
 
 
+class Denied(Refused):
+    """A refusal that blames the request, with a status from 400 to 499. An expired link or token gets one, too."""
+
+
 class NotLookedUp(Failed):
     """A write was acknowledged, but a later request for its id has failed. ``details`` has what is known of it."""
 

@@ -46,10 +46,14 @@ class Verification:
 
     def read(self, writes: Iterable[Written], value_log: ValueLog) -> list[FinalReads]:
         """Read all writes once. Returns the result for each source."""
-        return self._read(writes, value_log, self.patience_s)
+        results = self._read(writes, value_log, self.patience_s)
+        # Not in a reading before a restart, which may mend them.
+        for reads in results:
+            reads.settle_refusals()
+        return results
 
     def sightings_of(self, writes: Iterable[Written], value_log: ValueLog) -> Sightings:
-        """Read all writes once, and return what was shown of each."""
+        """Read all writes once, and return what was shown of each, and of the witnesses that this has written."""
         return sightings_in(self.read(writes, value_log))
 
     def read_past_caches(

@@ -275,7 +275,7 @@ def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
     is_before_faults = bool(strikes) and case.evident_ns < strikes[0].began_ns
     strike, when = _blamed(write, () if is_before_faults else strikes)
     answer = "was acknowledged" if write.outcome == "ok" else "got no acknowledgement"
-    return {
+    finding: Finding = {
         "what": f"{terms['request']} of {write.key} at {sent_s:.2f} s, {when}, {answer}; {anomaly.what}",
         "fate": anomaly.kind,
         "request": terms["request"],
@@ -286,6 +286,11 @@ def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
         "read_s": seconds(shown_by.invoked_ns, start_ns),
         "operation": write.name,
     }
+    if shown_by.error:  # a lasting refusal
+        finding["what"] += f": its read keeps failing ({shown_by.error}), while those of new writes succeed"
+        finding["read"] = terms["read"]
+        finding["error"] = shown_by.error
+    return finding
 
 
 def _blamed(write: Operation, strikes: Sequence[Strike]) -> tuple[Strike | None, str]:
@@ -304,14 +309,21 @@ def _blamed(write: Operation, strikes: Sequence[Strike]) -> tuple[Strike | None,
 def _by_cause(findings: Sequence[Finding]) -> str:
     """All findings in a few clauses, one for each fate, request and fault."""
     times: defaultdict[tuple[str, str, str | None], list[float]] = defaultdict(list)
+    errors = {}
     for finding in findings:
-        times[finding["fate"], finding["request"], finding["fault"]].append(finding["invoked_s"])
+        cause = finding["fate"], finding["request"], finding["fault"]
+        times[cause].append(finding["invoked_s"])
+        if "error" in finding:
+            errors[cause] = finding["error"]
     clauses = []
     for (fate, request, fault), sent_s in sorted(times.items(), key=lambda group: FATES.index(group[0][0])):
         first, last = f"{min(sent_s):.1f} s", f"{max(sent_s):.1f} s"
         period = f"at {first}" if first == last else f"from {first} to {last}"
         around = f"around '{fault}'" if fault else "without any fault"
-        clauses.append(f"{_in_words(fate, len(sent_s))} ({request}, {period}, {around})")
+        details = [request, period, around]
+        if error := errors.get((fate, request, fault)):
+            details.append(f"read with the error {error}")
+        clauses.append(f"{_in_words(fate, len(sent_s))} ({', '.join(details)})")
     return "; ".join(clauses)
 
 

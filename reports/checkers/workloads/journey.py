@@ -2,6 +2,7 @@
 
 A read that fails proves nothing. Nothing is promised of a write without an acknowledgement, except that it happened at
 most once. A successful read that lacks the value counts against the application if it began after the value was due.
+The final reads record a lasting refusal as such a read, once they have shown that it is about the value.
 """
 
 from __future__ import annotations

@@ -2,7 +2,9 @@ import threading
 
 import pytest
 
+from blackstart._shared.timekeeping import kept_by
 from tests.helpers.in_process.journeys import Day
+from tests.helpers.in_process.uploads import Clock, Uploads
 from tests.helpers.servers.shop import API, Shop
 
 
@@ -19,3 +21,10 @@ def shop(monkeypatch):
 @pytest.fixture
 def begin(tmp_path, shop):
     return lambda text=API, **orders: Day(tmp_path, shop, text, **orders)
+
+
+@pytest.fixture
+def uploads():
+    clock = Clock()
+    with kept_by(clock):
+        yield Uploads(clock)

@@ -192,7 +192,7 @@ def _prove(name: str, orders: Orders, execute: Execute | None, file: JourneyFile
 
     trial = Trial(name, file, Site(lambda: orders), partial(_print, style="green"), hear)
     try:
-        trial.prove(execute)
+        trial.prove(execute, spare_writes=0)  # a single late write shows that the read needs a 'within'
     finally:
         for failure in trial.setup_failures:
             _print(f"setup: {failure}", "yellow")

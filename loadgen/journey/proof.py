@@ -44,6 +44,10 @@ class NotUnique(Unproven):
     """The application has refused a write, or has let it replace another. A field may have to be unique."""
 
 
+class Unseen(Unproven):
+    """A value that was written has not appeared, even some time after the read's ``within``."""
+
+
 class Late(Unproven):
     """A value has appeared, but later than the read's ``within``."""
 
@@ -97,29 +101,35 @@ def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: No
 class Proof:
     """Tries a journey with two writes and their reads, to show that it can tell whether a write is there.
 
-    ``say`` hears of each fact that is established.
+    ``say`` hears of each fact that is established. Up to ``spare_writes`` writes that show too late are replaced.
     """
 
     def __init__(
-        self, visitor: Visitor, source: str, file: JourneyFile, say: Callable[[str], None] = lambda _: None
+        self,
+        visitor: Visitor,
+        source: str,
+        file: JourneyFile,
+        say: Callable[[str], None] = lambda _: None,
+        spare_writes: int = 0,
     ) -> None:
         self.written: list[Written] = []
         self._visitor = visitor
         self._terms = terms_of(source, file)
         self._read_names = file.journey.read.sent_names()
         self._say = say
+        self._spare_writes = spare_writes
+        self._has_seen_a_value = False
 
     def run(self) -> None:
         """Raises :class:`Unproven`."""
         try:
-            first = self._write(self._visitor.value_log.new_value())
-            self._await(first)
+            first = self._write_in_time(self._visitor.value_log.new_value())
             self._refuse_echo(first, self._visitor.value_log.new_value(control=True))
             self._say("another value is not found")
             value = self._visitor.value_log.new_value()
             self._refuse_echo(first, value)
             self._say("the next value is absent before its write")
-            self._await(self._write(value))
+            second = self._write_in_time(value)
             if self._terms.updates:
                 self._say("each write replaces the one before, so only the latest must be there")
                 return
@@ -127,7 +137,7 @@ class Proof:
                 hint = "each write must create something of its own, or the journey must say 'updates: true'"
                 raise NotUnique(f"a second write hides the first: {hint}")
             self._say("the first value is still there")
-            self._refuse_disguised_list()
+            self._refuse_disguised_list(first, second)
             if self._terms.listed:
                 self._count()
         except Failed as error:
@@ -145,6 +155,22 @@ class Proof:
             except Failed as error:
                 self._say(f"{written.value} could not be deleted: {error}")
 
+    def _write_in_time(self, value: str) -> Written:
+        """Make a write that its read shows in time: of this value, or else of a new one."""
+        while True:
+            written = self._write(value)
+            try:
+                self._await(written)
+            except (Late, Unseen):
+                # A read that has never shown anything is wrong rather than slow.
+                if not (self._spare_writes and self._has_seen_a_value):
+                    raise
+            else:
+                return written
+            self._say(f"{value} was not shown in time, so another write takes its place")
+            self._spare_writes -= 1
+            value = self._visitor.value_log.new_value()
+
     def _write(self, value: str) -> Written:
         try:
             written = self._visitor.write(self._terms, value=value)
@@ -160,13 +186,17 @@ class Proof:
         return written
 
     def _await(self, written: Written) -> None:
-        overdue_s = None
+        is_late = False
+        began_s = boot_s()
         while not self._visitor.read(written):
-            if boot_s() > written.due_s + GRACE_S:
-                raise Unproven(f"{self._terms.read} does not show a value that was written. {self._why_unseen()}")
-            overdue_s = boot_s() - written.due_s
+            # As in the check, a slow read that began in time says nothing against the application.
+            is_late = began_s >= written.due_s
+            if is_late and boot_s() > written.due_s + GRACE_S:
+                raise Unseen(f"{self._terms.read} does not show a value that was written. {self._why_unseen()}")
             timekeeping.sleep(POLL_S)
-        if overdue_s is not None and overdue_s >= 0:
+            began_s = boot_s()
+        self._has_seen_a_value = True
+        if is_late:
             raise Late(boot_s() - written.due_s + self._terms.within_s)
         self._say("the read shows it")
 
@@ -183,11 +213,10 @@ class Proof:
             hint = "Say with 'items' where in the response the results are."
             raise Unproven(f"{self._terms.read} shows a value that was never written, as an echo of its query. {hint}")
 
-    def _refuse_disguised_list(self) -> None:
+    def _refuse_disguised_list(self, first: Written, second: Written) -> None:
         """A page that all writes share may show only the latest, and the final reads must know to test that."""
         if "read" in self._terms.shared or not self._read_names.isdisjoint(OF_A_WRITE):
             return
-        first, second = self.written
         if all(first.details.get(name) == second.details.get(name) for name in self._read_names):
             hint = "Capture that in the setup or the login, or read by {value} or by an id."
             raise Unproven(f"what {self._terms.read} takes from the write is the same for each write. {hint}")

@@ -12,6 +12,9 @@ from loadgen.journey.site import Site
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.journey.visitor import ValueLog, Visitor
 
+SPARE_WRITES = 2
+"""A busy host delays a write now and then. Only the load's recorded reads judge whether the application is late."""
+
 
 class Trial:
     """Plays one journey from this process, without recording a history.
@@ -39,10 +42,10 @@ class Trial:
         self._usual: dict[str, UsualAnswer] = {}
         self.visitor: Visitor
 
-    def prove(self, execute: Execute | None) -> None:
+    def prove(self, execute: Execute | None, spare_writes: int = SPARE_WRITES) -> None:
         """Set the journey up, prove it, and delete its writes. Raises :class:`~loadgen.journey.proof.Unproven`.
 
-        Without ``execute``, the commands of its setup are left out.
+        Without ``execute``, the commands of its setup are left out. Up to ``spare_writes`` late writes are replaced.
         """
         if execute is not None:
             self.setup_failures += run_commands(self._file, execute)
@@ -52,7 +55,7 @@ class Trial:
         answers = AnswerLog(self._file.journey, self._listener)
         client = self._client(answers.hear)
         self.visitor = Visitor(client, ValueLog(None))
-        proof = Proof(self.visitor, source, self._file, self._say)
+        proof = Proof(self.visitor, source, self._file, self._say, spare_writes)
         try:
             proof.run()
         finally:

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any, TypeVar
 
 from blackstart.capabilities import Damage, Disk, Kill, Network, Power
-from blackstart.change import Change, Lease, Step
+from blackstart.change import Change, Lease, Step, step
 from blackstart.errors import FaultRefused, TargetChanged
 from chaos.machines import files
 from chaos.machines.agent.host import Host, HostError
@@ -174,8 +174,11 @@ class Linux(Kill, Power, Network, Disk):
     def free_bytes(self, node: str) -> int | None:
         return self._unless_dead(node, lambda: files.free_bytes(self.host_of(node), self.data_path(node)))
 
+    def _filler(self, lease: Lease) -> str:
+        return f"filler-{self.id}_{lease.id}"
+
     def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int) -> Change:
-        file = f"filler-{self.id}_{lease.id}"
+        file = self._filler(lease)
         paths = {node: f"{self.data_path(node)}/{file}" for node in nodes}
 
         def fill(node: str) -> str:
@@ -191,6 +194,30 @@ class Linux(Kill, Power, Network, Disk):
 
         undo = self.remove_filler(list(nodes), file)
         return Change(lambda: "; ".join(for_each(nodes, fill).values()), undo, lambda: for_each(nodes, keep_full))
+
+    def flap_filler(self, lease: Lease, nodes: Sequence[str], left_bytes: int, every_s: float) -> Change:
+        """Prepare a change that frees the disks which :meth:`fill` has filled, and fills them again, over and over."""
+        start, end = {}, {}
+        for node in nodes:
+            tag, path = self.tag(lease, node), f"{self.data_path(node)}/{self._filler(lease)}"
+            timing = {"every_s": every_s, "lease_s": lease.seconds}
+            start[node] = [step("apart", call="flap_filler", tag=tag, path=path, left=left_bytes, **timing)]
+            end[node] = [step("end_program", tag=tag)]
+
+        def renew(node: str) -> None:
+            self.host_of(node).call("renew_program", tag=self.tag(lease, node), lease_s=lease.seconds)
+
+        undo = [step("on_nodes", steps=end)]
+        return Change(lambda: self.on_nodes(start), undo, lambda: self.renew_each(lease, "filler", nodes, renew))
+
+    def count_fills(self, node: str, full_at: int, wanted: int, timeout_s: float) -> int | None:
+        """How often a node's free bytes are seen to fall to ``full_at``, up to ``wanted``; None if the node is down."""
+
+        def count() -> int:
+            terms = {"full_at": full_at, "wanted": wanted, "timeout_s": timeout_s}
+            return int(self.host_of(node).call("count_fills", directory=self.data_path(node), **terms))
+
+        return self._unless_dead(node, count)
 
     def _unless_dead(self, node: str, work: Callable[[], T]) -> T | None:
         """Run ``work``. Returns None if it fails and the node, through which its disk is reached, has exited."""

@@ -13,6 +13,7 @@ from blackstart._shared.documents.variables import Variables
 from blackstart.change import ENDED
 from chaos import cli
 from chaos.faults.registry import faults as all_faults
+from chaos.machines.agent.targetops import disks, programs
 from chaos.machines.docker import engine
 from chaos.systems.locks import occupied
 from chaos.systems.resolve import find
@@ -46,6 +47,29 @@ def test_a_program_that_dies_of_a_full_disk_gets_its_room_back(project: Any) -> 
     assert code == (3 if died_unconfirmed else 0), project.blackstart.said()
     after = project.inspect("redis")["State"]["Pid"]
     assert (after != before, list(Path(f"/proc/{after}/root/data").glob("filler*"))) == (True, [])
+
+
+def test_a_disk_that_flaps_is_confirmed_and_is_freed_after_its_controller_has_died(project: Any) -> None:
+    start(project, PERSISTENCE="--appendonly no")
+    playbook = yaml.safe_load((project.folder / "power-cut.yaml").read_text())
+    playbook["method"][0] |= {"action": "disk-full", "with": {"every": "20ms"}}
+    (project.folder / "flaps.yaml").write_text(yaml.safe_dump(playbook))
+    data = Path(f"/proc/{project.inspect('redis')['State']['Pid']}/root/data")
+
+    def fills() -> int:
+        return int(disks.count_fills(str(data), full_at=0, wanted=20, timeout_s=10.0))
+
+    code, verdict = project.call("run", "flaps.yaml", "--set=OFF=3s")
+    assert (code, list(data.glob("filler*"))) == (0, []), verdict
+    run = project.blackstart.start("run", "flaps.yaml", "--targets=targets.yaml", "--set=OFF=5m", "--json")
+    wait_until(lambda: list(data.glob("filler*")), 60, project.blackstart.said)
+    assert fills() == 20
+    (filler,) = data.glob("filler*")
+    tag = f"{filler.name.removeprefix('filler-')}_0"
+    assert programs.running(tag)
+    run.kill()
+    wait_until(lambda: not filler.exists(), 90)
+    assert not programs.running(tag)
 
 
 def test_the_containers_own_health_check_decides_whether_it_came_back(

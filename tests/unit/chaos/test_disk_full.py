@@ -12,6 +12,7 @@ from blackstart.errors import FaultRefused
 from blackstart.fault import Spec
 from chaos.machines.agent import hostops
 from chaos.machines.agent.host import HostError
+from chaos.machines.agent.targetops import disks
 from chaos.nemesis.nemesis import Nemesis
 from cluster.gameday.machines.cluster import ClusterMachine
 from tests.helpers.platform.machines import paper_node
@@ -90,3 +91,41 @@ def test_a_disk_that_is_not_mounted_is_neither_filled_nor_taken_for_emptied(mach
         fault.heal()
     with pytest.raises(FaultRefused, match="router-a: it has no disk"):
         nemesis.preflight("disk-full", Spec("full", ("router-a",), {}))
+
+
+def flapping(machine: Any, fills: list[int]) -> tuple[Any, list[str]]:
+    """A disk that flaps, whose watcher sees these ``fills``; and the operations on its program so far."""
+    host, operations = machine.host_of("storage-a1"), []
+    on_paper = host.call
+
+    def call(operation: str, **args: Any) -> Any:
+        if operation == "count_fills":
+            return fills.pop(0)
+        if "tag" not in args:
+            return on_paper(operation, **args)
+        assert list(host.directory.iterdir()), "the program begins after the filler, and ends before it"
+        return operations.append(operation)
+
+    host.call = call
+    return Nemesis(machine).prepare("disk-full", "f0", Spec("full", ("storage-a1",), {"every": "20ms"})), operations
+
+
+@pytest.mark.parametrize(("fills", "states"), [([2, 2], ["confirmed"] * 2), ([1, 0], ["mismatch"] * 2)])
+def test_a_disk_that_flaps_must_be_seen_to_at_its_start_and_its_end(
+    machine: Any, tmp_path: Path, fills: list[int], states: list[str]
+) -> None:
+    fault, operations = flapping(machine, fills)
+    fault.inject()
+    assert [fault.verify().state, fault.heal().state] == states
+    assert (operations, list(tmp_path.iterdir())) == (["apart", "end_program"], [])
+
+
+@pytest.mark.parametrize(("size", "expected"), [(disks.FREED_BYTES + 9000, 9000), (9000, disks.KEPT_BYTES), (0, 0)])
+def test_a_filler_that_gives_room_back_is_neither_emptied_nor_revived(tmp_path: Path, size: int, expected: int) -> None:
+    filler = tmp_path / "filler"
+    with pytest.raises(FileNotFoundError):
+        disks.shrink_filler(str(filler))
+    with filler.open("xb") as file:
+        file.truncate(size)
+    disks.shrink_filler(str(filler))
+    assert filler.stat().st_size == expected

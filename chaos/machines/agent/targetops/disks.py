@@ -10,16 +10,23 @@ import os
 import re
 import struct
 import tempfile
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
 from chaos.machines.agent.hostops import EXT4_IOC_SHUTDOWN, OPS, OpFailed, make_disks, op, release_disks
 from chaos.machines.agent.targetops.inside import Process, enter, in_thread, libc, pid_of
+from chaos.machines.agent.targetops.programs import detach
 
 T = TypeVar("T")
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LO_SIZELIMIT_AT = 0x4C04, 0x4C05, 232, 32
 MS_REMOUNT, MS_SLAVE_TREE, CLONE_NEWNS = 32, 0x84000, 0x20000
+FREED_BYTES = 32 << 20
+"""What a filler that flaps gives back each time: room for a segment of a database's log."""
+KEPT_BYTES = 4096
+"""What it always keeps, since an empty filler is one that somebody has emptied for good."""
+WATCH_S = 0.001
 SYSTEM = {
     "/", "/boot", "/etc", "/home", "/opt", "/root", "/srv", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/docker",
     "/var/log", "/var/tmp",
@@ -229,6 +236,49 @@ def grow_filler(path: str, left: int, at_most: int) -> None:
             raise
     finally:
         os.close(descriptor)
+
+
+def shrink_filler(path: str) -> None:
+    """Let a filler give some room back. One that somebody has deleted or emptied stays so."""
+    descriptor = os.open(path, os.O_WRONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
+    try:
+        size = os.fstat(descriptor).st_size
+        if size > KEPT_BYTES:
+            os.ftruncate(descriptor, max(KEPT_BYTES, size - FREED_BYTES))
+            os.fsync(descriptor)  # ext4 gives the blocks out again only after that
+    finally:
+        os.close(descriptor)
+
+
+@op
+def flap_filler(path: str, left: int, every_s: float, lease_s: float) -> None:
+    """Free a full disk and fill it again, over and over, in the background. Run through ``apart``.
+
+    It never creates the filler, so it cannot bring back one that an undo has removed. Nor does it keep the file open,
+    which would keep the disk of a node that has died mounted.
+    """
+    detach(lease_s)
+    while True:
+        time.sleep(every_s / 2)
+        with contextlib.suppress(OSError):  # the node may be down; count_fills is the proof
+            shrink_filler(path)
+        time.sleep(every_s / 2)
+        with contextlib.suppress(OSError):
+            grow_filler(path, left, at_most=1 << 62)
+
+
+@op
+def count_fills(directory: str, full_at: int, wanted: int, timeout_s: float) -> int:
+    """Watch a file system, and count how often its free bytes fall to ``full_at``, up to ``wanted`` times."""
+    deadline = time.monotonic() + timeout_s
+    fills, was_full = 0, True
+    while fills < wanted and time.monotonic() < deadline:
+        disk = os.statvfs(directory)
+        is_full = disk.f_bavail * disk.f_frsize <= full_at
+        fills += is_full and not was_full
+        was_full = is_full
+        time.sleep(WATCH_S)
+    return fills
 
 
 @op

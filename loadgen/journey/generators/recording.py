@@ -32,6 +32,9 @@ _OPERATION = re.compile(
 )
 """Of GraphQL. Fragments and other operations may come before it."""
 _READS = re.compile(r"(^|\.)(?i:get|list|search|find|query|fetch|filter)(?![a-z])|(Search|Query|[-_]search)$")
+_SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
+_ESCAPE = re.compile(r"\\\\|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|(?P<half>\\ud[89a-f][0-9a-f]{2})", re.IGNORECASE)
+"""In JSON: an escaped backslash, a surrogate pair, or half of one."""
 
 Fields = list[tuple[str, str]]
 
@@ -211,6 +214,7 @@ class Recording(NamedTuple):
 
 def read_recording(text: str, name: str) -> Recording:
     """Raises :class:`DocumentError`."""
+    text = _without_half_pairs(text)
     try:
         entries = msgspec.json.decode(text, type=_File).log.entries
     except msgspec.ValidationError as error:
@@ -241,6 +245,16 @@ def read_recording(text: str, name: str) -> Recording:
     for number, exchange in enumerate(recording.exchanges):
         exchange.number = number
     return recording
+
+
+def _without_half_pairs(text: str) -> str:
+    """JSON with the replacement character for each half of a surrogate pair, which no UTF-8 can hold.
+
+    Browsers write those for a text that was cut in the middle of an emoji, and for binary bodies.
+    """
+    if not _SURROGATE.search(text):
+        return text
+    return _ESCAPE.sub(lambda escape: r"\ufffd" if escape["half"] else escape[0], text)
 
 
 def _where_broken(text: str, error: Exception) -> str:
@@ -296,7 +310,7 @@ def _payload(body: _Body, content_type: str) -> tuple[str, Any]:
     if _FORM.fullmatch(text):  # a script has sent it without saying what it is
         return "form", parse_qsl(text, keep_blank_values=True)
     try:
-        return "json", json.loads(text)
+        return "json", json.loads(_without_half_pairs(text))
     except ValueError:
         return "text", text
 

@@ -420,3 +420,19 @@ def test_a_path_that_a_form_has_given_is_not_typed(journey_from):
     form = entry("GET", "/", body="<form action=/login/staff><input name=word></form>")
     journey = journey_from(form, entry("POST", "/login/staff", sends="word=sesame"), SAVE, OPEN)
     assert journey["login"][0]["post"] == "/login/staff"
+
+
+@pytest.mark.parametrize(
+    ("recorded", "read"),
+    [
+        ("cut \ud83d", "cut \ufffd"),
+        ("\ude00\ud83d😀", "\ufffd\ufffd😀"),
+        ("\\ud83d", "\\ud83d"),
+        ("\\\ud83d", "\\\ufffd"),
+    ],
+    ids=["half", "halves beside a pair", "no escape", "after a backslash"],
+)
+def test_half_of_a_surrogate_pair_is_read_as_a_replacement_character(journey_from, recorded, read):
+    save = entry("POST", "/notes", 201, sends={"note": "zebra4711", "preview": recorded}, body={"id": 57})
+    journey = journey_from(entry("GET", "/", body=recorded), save, OPEN)
+    assert journey["write"][0]["json"]["preview"] == read

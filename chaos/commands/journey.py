@@ -81,7 +81,8 @@ def journey(
     elif save_recording:
         raise InputError("--save-recording belongs to a URL")
     else:
-        _suggest(*_write(_drafts(Path(file), marker), out), "http://localhost:PORT")
+        path, draft = next(iter(_write(_drafts(Path(file), marker), out).items()))
+        _suggest(path, draft, "http://localhost:PORT")
 
 
 def _record(url: str, marker: str, out: Path, keep: Path | None) -> None:
@@ -94,12 +95,13 @@ def _record(url: str, marker: str, out: Path, keep: Path | None) -> None:
         with open(keep, "x", encoding="utf-8", opener=partial(os.open, mode=0o600)) as file:
             file.write(text)
     name = f"{urlsplit(url).hostname}.har"
-    draft = from_recording.journey_of(recording.read_recording(text, name), marker, name)
-    path, _ = _write([draft], out)
-    if at_terminal() and _agrees(f"Try it now? That writes twice to {draft.origin}."):
-        _try(path, {**os.environ, **draft.recorded}, draft.origin, None)
-    else:
-        _suggest(path, draft, draft.origin)
+    drafts = from_recording.journeys_of(recording.read_recording(text, name), marker, name)
+    for path, draft in _write(drafts, out).items():
+        subject = "it" if len(drafts) == 1 else path.name
+        if at_terminal() and _agrees(f"Try {subject} now? That writes twice to {draft.origin}."):
+            _try(path, {**os.environ, **draft.recorded}, draft.origin, None)
+        else:
+            _suggest(path, draft, draft.origin)
 
 
 def _drafts(file: Path, marker: str | None) -> Sequence[Draft]:
@@ -107,7 +109,7 @@ def _drafts(file: Path, marker: str | None) -> Sequence[Draft]:
     if marker or file.suffix.lower() == ".har" or re.match(r'\s*\{\s*"log"', text):
         if not marker:
             raise InputError(f"{file} is a recording: give the word that you saved in it with --marker")
-        return [from_recording.journey_of(recording.read_recording(text, str(file)), marker, file.name)]
+        return from_recording.journeys_of(recording.read_recording(text, str(file)), marker, file.name)
     if re.search(r"^write\s*:", text, re.MULTILINE | re.IGNORECASE):
         raise InputError(f"{file} is a journey already", hint="To play it, add --try and --url.")
     specification = Specification(file)
@@ -121,8 +123,8 @@ def _drafts(file: Path, marker: str | None) -> Sequence[Draft]:
     return drafts.made
 
 
-def _write(drafts: Sequence[Draft], out: Path) -> tuple[Path, Draft]:
-    """Write the journeys' files, and say what their user should know. Returns the first."""
+def _write(drafts: Sequence[Draft], out: Path) -> dict[Path, Draft]:
+    """Write the journeys' files, and say what their user should know. Returns the journeys by their files."""
     texts: dict[str, str] = {}
     for draft in drafts:
         texts[file_name(draft.name, texts)] = draft.text()
@@ -135,7 +137,7 @@ def _write(drafts: Sequence[Draft], out: Path) -> tuple[Path, Draft]:
             print(f"caution: {path}: {draft.caution}")
     if variables := drafts[0].variables():
         print(f"{paths[0]} takes {listed(variables)} from the environment.")
-    return paths[0], drafts[0]
+    return dict(zip(paths, drafts, strict=True))
 
 
 def _say_left_out(by_reason: Mapping[str, Sequence[str]]) -> None:

@@ -1,19 +1,23 @@
-"""Generates a journey from a browser recording. Pure.
+"""Generates journeys from a browser recording. Pure.
 
-It finds the request that sent the marker, those that showed it, and the login.
+It finds the request that sent the marker, those that showed it, and the login. Other things that the recording has
+written and read, such as an uploaded file, each get a journey of their own.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from typing import NamedTuple
 from urllib.parse import urljoin, urlsplit
 
+from blackstart._shared.documents.problems import DocumentError
 from blackstart.errors import InputError
 from loadgen.journey.generators.cautions import caution_for
 from loadgen.journey.generators.draft import GENERATED, Document, Draft
 from loadgen.journey.generators.logins import access_token_in, find_login, further_steps
-from loadgen.journey.generators.lookups import download_of, lookups_of
+from loadgen.journey.generators.lookups import download_of, download_of_upload, lookups_of
+from loadgen.journey.generators.other_writes import name_of, other_writes, reads_another
 from loadgen.journey.generators.places import json_path, leaves
 from loadgen.journey.generators.recording import Exchange, Recording
 from loadgen.journey.generators.tracing import LOGIN_HOST, Tracer, is_basic
@@ -24,6 +28,7 @@ MARKER = re.compile(r"\w{4,}", re.ASCII)
 _CREATED = (201, 302, 303)
 _PREPARES = re.compile(r"cart|basket|checkout|wizard|step|draft|upload", re.IGNORECASE)
 _DELETES = re.compile(r"(?<![a-z])(delete|remove|destroy)|[a-z](Delete|Remove)")
+_FILE_UNREAD = "The read does not fetch the uploaded file. To test where that is kept, let 'read' get it."
 _HOW_TO_RECORD = "Record with 'Preserve log': sign in, save something that has the marker, open it, and export."
 
 
@@ -32,11 +37,93 @@ def check_marker(marker: str) -> None:
         raise InputError("--marker must be one word of at least four letters or digits, such as zebra4711")
 
 
+class _Subject(NamedTuple):
+    """What a journey is to write and read."""
+
+    write: Exchange
+    upload: Exchange | None = None
+    """If it is to read a file, the request that sends that: the write, or a step before it."""
+    others: Sequence[Exchange] = ()
+    """The writes of other journeys, whose reads it must not take."""
+
+
+class _Traced(NamedTuple):
+    """A journey, with the tracer that knows which recorded requests it has."""
+
+    draft: Draft
+    tracer: Tracer
+
+
 def journey_of(recording: Recording, marker: str, name: str) -> Draft:
-    """Raises :class:`InputError` if the recording lacks the write or the read."""
+    """The journey of the main write. Raises :class:`InputError` if the recording lacks that write or its read."""
+    return journeys_of(recording, marker, name)[0]
+
+
+def journeys_of(recording: Recording, marker: str, name: str) -> list[Draft]:
+    """A journey for each thing that was written and read. The first is the main one, and says what all leave out.
+
+    Raises :class:`InputError` if the recording lacks the main write or its read.
+    """
     check_marker(marker)
-    exchanges = [exchange for exchange in recording.exchanges if not exchange.is_asset]
     write = _write_among(recording, marker, name)
+    main = _trace(recording, marker, name, _Subject(write))
+    others: dict[Exchange, _Traced] = {}
+    for other in other_writes(recording.exchanges, write, marker):
+        # The main journey may have taken the other thing's read. It must do without that.
+        yielding = _trace_if_possible(recording, marker, name, _Subject(write, others=[*others, other]))
+        if yielding is None:
+            continue
+        for subject in _subjects_of(other, write, main.tracer):
+            traced = _trace_if_possible(recording, marker, name, subject)
+            if traced is not None and _has_its_own_read(traced, subject, [yielding, *others.values()]):
+                main, others[other] = yielding, traced
+                break
+    if any(traced.tracer.download for traced in others.values()):
+        main = main._replace(draft=main.draft._replace(notes=[it for it in main.draft.notes if it != _FILE_UNREAD]))
+    left_out = _left_out(recording, [main.tracer, *(traced.tracer for traced in others.values())], write)
+    drafts = [main.draft._replace(left_out=left_out)]
+    for other, (draft, _) in others.items():
+        drafts.append(draft._replace(name=f"{draft.name}-{name_of(other)}"))
+    return drafts
+
+
+def _subjects_of(other: Exchange, write: Exchange, main: Tracer) -> list[_Subject]:
+    """The ways in which another write may become a journey, the best first."""
+    subjects = []
+    is_a_step = main.has_placed(other)
+    if other.files and is_a_step:  # the file may be kept only once the main write has attached it
+        subjects.append(_Subject(write, upload=other))
+    if other.files:
+        subjects.append(_Subject(other, upload=other))
+    if other.has(main.marker) and not is_a_step and not _deletes(other):
+        subjects.append(_Subject(other, others=[write]))
+    return subjects
+
+
+def _has_its_own_read(traced: _Traced, subject: _Subject, known: Sequence[_Traced]) -> bool:
+    """A preview or an edit has none: what shows their marker is the read of another write."""
+    if subject.upload is not None:
+        return all(other.tracer.download is not traced.tracer.download for other in known)
+    request, read = traced.tracer.place(subject.write, "write"), traced.draft.document["read"]
+    reads_its_collection = "items" in read and read.get("get") == request["post"]
+    is_new = all(read != other.draft.document["read"] for other in known)
+    return is_new and ("capture" in request or reads_its_collection)
+
+
+def _trace_if_possible(recording: Recording, marker: str, name: str, subject: _Subject) -> _Traced | None:
+    """A valid journey, or None. A write without one is listed as left out."""
+    try:
+        traced = _trace(recording, marker, name, subject)
+        traced.draft.text()
+    except (InputError, DocumentError):
+        return None
+    return traced
+
+
+def _trace(recording: Recording, marker: str, name: str, subject: _Subject) -> _Traced:
+    """Raises :class:`InputError` if the recording lacks the read."""
+    exchanges = [exchange for exchange in recording.exchanges if not exchange.is_asset]
+    write = subject.write
     login = find_login(exchanges, write)
     own = [exchange for exchange in exchanges if exchange.origin == write.origin]
     usable = [exchange for exchange in exchanges if exchange.origin in (write.origin, (login or write).origin)]
@@ -51,16 +138,22 @@ def journey_of(recording: Recording, marker: str, name: str) -> Draft:
         if basic.method == "GET":
             tracer.place(basic, "login")
     _place_write(tracer, own, write, login)
-    if updated := _updated_item(tracer, own, write):
+    updated = None
+    if subject.upload is not None:
+        document |= _read_of_file(tracer, recording, own, write, subject.upload, notes)
+    elif updated := _updated_item(tracer, own, write):
         document |= {"updates": True, "read": tracer.lookup(updated)}
         notes.append("Each write replaces the value of the item that you changed, so only the latest must be there.")
     else:
-        document |= _reads(tracer, recording, own, write, notes)
+        pages = [page for page in own if not reads_another(page, write, subject.others)]
+        document |= _reads(tracer, recording, pages, write, notes)
     if "read" not in document:
         problem = f"{name}: no GET after {write.place}, which sends the marker, shows it, nor does a query by POST"
         raise InputError(problem, hint=_why_unread(recording, write, marker))
     deletion = next((exchange for exchange in own if _is_deletion(exchange, write, tracer)), None)
-    if deletion and not updated:
+    if subject.upload is not None:
+        notes.append("It deletes nothing.")  # only the id that the read uses could be vouched for
+    elif deletion and not updated:
         tracer.place(deletion, "delete")
     elif not updated:
         notes.append("It deletes nothing. To clean up, also record how you delete what you saved.")
@@ -72,9 +165,8 @@ def journey_of(recording: Recording, marker: str, name: str) -> Draft:
         notes.append(
             "Its setup creates what the write belongs to. A command that creates the account goes before that."
         )
-    left_out = _left_out(recording, tracer, write)
     stem = name.rpartition(".")[0] or name
-    return Draft(stem, document, notes, left_out=left_out, origin=write.origin, recorded=tracer.recorded)
+    return _Traced(Draft(stem, document, notes, origin=write.origin, recorded=tracer.recorded), tracer)
 
 
 def _write_among(recording: Recording, marker: str, name: str) -> Exchange:
@@ -200,17 +292,32 @@ def _reads(
 ) -> Document:
     document = lookups_of(tracer, own, write, tracer.marker)
     if any("files" in request for request in tracer.section("write")):
-        downloads = [file for file in recording.exchanges if file.origin == write.origin and file.is_download]
-        if download := download_of(tracer, downloads, own, write):
+        if download := download_of(tracer, _downloads(recording, write), own, write):
             document["read"] = download
         else:
-            notes.append("The read does not fetch the uploaded file. To test where that is kept, let 'read' get it.")
+            notes.append(_FILE_UNREAD)
     if "list" not in document:
         notes.append("Duplicates are untested: no page has the marker in a recognised list. Add 'list', with 'items'.")
     read = document.get("read", {})
     if "items" in read and not any(name in str(read) for name in ("{value}", *tracer.known.values())):
         notes.append("The read goes through a whole list. It is faster and surer to record a search for the marker.")
     return document
+
+
+def _read_of_file(
+    tracer: Tracer, recording: Recording, own: Sequence[Exchange], write: Exchange, upload: Exchange, notes: list[str]
+) -> Document:
+    downloads = _downloads(recording, write)
+    # In a new database, the user's picture has the same id as the first upload.
+    known_before = {download.url for download in downloads if download.number < upload.number}
+    later = [file for file in downloads if file.number > write.number and file.url not in known_before]
+    read = download_of_upload(tracer, later, own, upload)
+    notes.append("It reads the uploaded file itself, and so tests where that is kept. Duplicates are untested.")
+    return {"read": read} if read else {}
+
+
+def _downloads(recording: Recording, write: Exchange) -> list[Exchange]:
+    return [file for file in recording.exchanges if file.origin == write.origin and file.is_download]
 
 
 def _session_headers(
@@ -267,11 +374,12 @@ def _is_deletion(exchange: Exchange, write: Exchange, tracer: Tracer) -> bool:
     return tracer.has_marker(exchange.path) or tracer.names_a_known_id(exchange)
 
 
-def _left_out(recording: Recording, tracer: Tracer, write: Exchange) -> dict[str, list[str]]:
-    """By reason, the recorded requests that the journey does not have."""
+def _left_out(recording: Recording, tracers: Sequence[Tracer], write: Exchange) -> dict[str, list[str]]:
+    """By reason, the recorded requests that no journey has."""
+    tracer = tracers[0]
     left_out: dict[str, list[str]] = {}
     for exchange in recording.exchanges:
-        if not tracer.has_used(exchange):
+        if not any(each.has_used(exchange) for each in tracers):
             label = tracer.label(exchange).replace(tracer.marker, "{value}")
             left_out.setdefault(_why_left_out(exchange, write), []).append(label)
     if recording.unreadable:

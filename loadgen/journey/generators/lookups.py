@@ -81,15 +81,54 @@ def download_of(tracer: Tracer, downloads: Sequence[Exchange], pages: Sequence[E
     for download in downloads:
         if download.number < write.number or download.answer.status != 200:
             continue
-        # Any other picture would be there before the upload, too.
-        shown_before = any(download.path in page.answer.text for page in pages if page.number < write.number)
-        if not shown_before and (url := _link_to(download, write)):
-            return {"get": tracer.capture(write, "write", "file", url)}
-        if not tracer.known.keys().isdisjoint(download.path.split("/")) or download.has(tracer.marker):
-            return tracer.lookup(download)
-        if request := _by_its_link(tracer, download, pages, write):
+        if request := _as_download(tracer, download, pages, write):
+            tracer.download = download
             return request
     return {}
+
+
+def _as_download(tracer: Tracer, download: Exchange, pages: Sequence[Exchange], write: Exchange) -> Document:
+    if not _was_shown_before(download, pages, write) and (url := _link_to(download, write)):
+        return {"get": tracer.capture(write, "write", "file", url)}
+    if not tracer.known.keys().isdisjoint(download.path.split("/")) or download.has(tracer.marker):
+        return tracer.lookup(download)
+    return _by_its_link(tracer, download, pages, write)
+
+
+def _was_shown_before(download: Exchange, pages: Sequence[Exchange], write: Exchange) -> bool:
+    """Any other picture would be there before the upload, too."""
+    return any(download.path in page.answer.text for page in pages if page.number < write.number)
+
+
+def download_of_upload(
+    tracer: Tracer, downloads: Sequence[Exchange], pages: Sequence[Exchange], upload: Exchange
+) -> Document:
+    """As :func:`download_of`, for a journey that reads nothing else, so that the upload's id is not known yet."""
+    for download in downloads:
+        if download.answer.status != 200 or _was_shown_before(download, pages, upload):
+            continue
+        if url := _link_to(download, upload):
+            request = {"get": tracer.capture(upload, "write", "file", url)}
+        else:
+            request = _by_its_link(tracer, download, pages, upload) or _by_its_id_or_name(tracer, download, upload)
+        if request:
+            tracer.download = download
+            return request
+    return {}
+
+
+def _by_its_id_or_name(tracer: Tracer, download: Exchange, upload: Exchange) -> Document:
+    """A file whose URL has an id from the upload's response, or the name under which it was sent."""
+    in_url = {*map(unquote, download.path.split("/")), *(value for _, value in download.query)}
+    templates = {file.name: upload_name(file.name) for file in upload.files if file.name in in_url}
+    for part in _parts_of(download):
+        if part not in templates and (how := capture_of(part, upload.answer)):
+            templates[part] = tracer.capture(upload, "write", "file", how)
+            break
+    if not templates:
+        return {}
+    tracer.known |= templates
+    return tracer.lookup(download)
 
 
 def _by_its_link(tracer: Tracer, download: Exchange, pages: Sequence[Exchange], write: Exchange) -> Document:

@@ -62,6 +62,8 @@ class Tracer:
         """The templates of recorded values that belong to the write, such as its id."""
         self.recorded: dict[str, str] = {}
         """The recorded values of the variables."""
+        self.download: Exchange | None = None
+        """The request for an uploaded file, if that is the read."""
         self.marker = marker
         self._exchanges = exchanges
         self._typed = Typed(exchanges)
@@ -110,8 +112,11 @@ class Tracer:
         request.pop("status", None)
         return request
 
+    def has_placed(self, exchange: Exchange) -> bool:
+        return exchange in self._placed
+
     def has_used(self, exchange: Exchange) -> bool:
-        return exchange in self._placed or exchange in self._lookups
+        return exchange in self._placed or exchange in self._lookups or exchange is self.download
 
     def label(self, exchange: Exchange) -> str:
         """An exchange's name in messages, without the query and the parts of the path that may hold a secret."""

@@ -24,8 +24,6 @@ _VALUE = re.compile(r"bs[0-9a-f]{6}[0-9]{10}", re.IGNORECASE)
 """Of one length, so that none contains another; only small letters and digits, so that most fields take it."""
 _FIRST_NUMBERS = (10**9, 2 * 10**9)
 """Within a signed 32-bit id, and far above those that an application has given out."""
-NOT_LOOKED_UP = "not-looked-up"
-"""Among the details of a write that lacks some. No capture can have this name."""
 
 
 class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -62,7 +60,7 @@ class Written(NamedTuple):
     @property
     def lacks_details(self) -> bool:
         """Whether it was acknowledged, but the later requests that look up its id have failed."""
-        return NOT_LOOKED_UP in self.details
+        return journey.NOT_LOOKED_UP in self.details
 
     @property
     def due_s(self) -> float:

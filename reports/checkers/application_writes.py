@@ -21,7 +21,7 @@ from reports.checkers.evidence import FINDINGS_MAX, Check, History, conclude, se
 from reports.checkers.promises.strikes import Strike, strikes_of
 from reports.checkers.replaced_writes import ValueHistory, with_replacements
 from reports.checkers.workloads import journey
-from reports.checkers.workloads.journey import DUPLICATED, FATES, LATE, LOST, NEVER_FINISHED
+from reports.checkers.workloads.journey import DUPLICATED, FATES, LATE, LOST, NEVER_FINISHED, NOT_LOOKED_UP
 from reports.phrases import counted, every, listed, shortened
 from reports.rehearsals import RESTORE_BACKUP
 from reports.rundir import CheckResult, Finding, RunDir
@@ -201,6 +201,8 @@ def _add(tally: Tally, history: ValueHistory, was_read_again: bool, restores: Se
     may_be_gone = any(_missed_the_backup(write, terms, restore) for restore in restores)
     try:
         anomalies = journey.check(calls)
+        if not anomalies and _is_only_listed(write, calls):
+            raise Undecided("a list shows it, but no final read of it succeeded")
     except Undecided as why:
         anomalies = []
         if not (is_replaced or may_be_gone):  # an unanswered update may have replaced it before any read
@@ -222,6 +224,13 @@ def _add(tally: Tally, history: ValueHistory, was_read_again: bool, restores: Se
         is_gone = any(anomaly.kind in (LOST, NEVER_FINISHED) for anomaly in anomalies)
         can_be_duplicated = not (is_gone or terms.get("updates"))
         tally.unlisted += can_be_duplicated and not any(call.f == "list" for call in sightings)
+
+
+def _is_only_listed(write: Operation, calls: Sequence[Call]) -> bool:
+    """Whether an acknowledged write has no final read, although its id is known. A list may show a mere row."""
+    if write.outcome != "ok" or NOT_LOOKED_UP in json.loads(write.observed or "{}"):
+        return False
+    return not any(call.f == "read" and call.final and call.outcome == "ok" for call in calls)
 
 
 def _missed_the_backup(write: Operation, terms: Mapping[str, Any], restore: Strike) -> bool:

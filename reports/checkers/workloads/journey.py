@@ -14,6 +14,8 @@ from blackstart.history import Anomaly, Call, Undecided
 EXACTLY_ONCE = "exactly-once"
 LOST, DUPLICATED, NEVER_FINISHED, LATE = "lost", "duplicated", "never-finished", "read-late"
 FATES = (LOST, DUPLICATED, NEVER_FINISHED, LATE)
+NOT_LOOKED_UP = "not-looked-up"
+"""Among the details of a write that lacks some. No capture can have this name."""
 
 
 def check(calls: Sequence[Call]) -> list[Anomaly]:

@@ -87,6 +87,13 @@ def test_other_lasting_errors_leave_the_check_undecided(tmp_path, uploads, cause
     assert False not in run.sightings
 
 
+def test_a_list_does_not_vouch_for_a_file_that_cannot_be_read(tmp_path, uploads):
+    run = Run(tmp_path, uploads, JOURNEY + 'list: {get: /files, items: "@"}')
+    uploads.error_for = lambda number: number < 6 and 503
+    result = run.check()
+    assert (result.result, result.counts[checker.DISAGREEING]) == ("unknown", 1)
+
+
 def test_a_cache_that_shows_some_writes_while_the_store_is_down_makes_no_loss(tmp_path, uploads):
     run = Run(tmp_path, uploads)
     uploads.takes_writes = False

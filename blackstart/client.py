@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 class DidNotHappen(Exception):
     """Raised by a client only if an operation certainly had no effect and never will, as on a refused connection.
 
-    Any other exception means that it may have happened. After this one the client is used again, unless its cause is
-    an ``OSError``, or the client has refused several operations in a row.
+    Any other exception means that it may have happened. After either the client is replaced, unless it sets
+    :attr:`Client.reusable_after_refusal`.
     """
 
 
@@ -61,6 +61,12 @@ class Client:
     """The operations that the subclass's :meth:`invoke` supports."""
     settings: Mapping[str, str] = MappingProxyType({})
     """The target file's ``load.settings``."""
+    reusable_after_refusal: bool = False
+    """Whether the client can be used again after it has raised :class:`DidNotHappen`, which saves opening another.
+
+    Set it only if no part of an answer is left unread by then: the next operation would take it for its own. The client
+    is still replaced if the exception's cause is an ``OSError``, or after several refusals in a row.
+    """
 
     def open(self, node: Node) -> None:
         """Connect to the node."""

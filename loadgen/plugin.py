@@ -158,8 +158,10 @@ class ClientThread:
     def _failure(self, opened: Client | None, error: Exception) -> Completion:
         is_definite = opened is None or _is_refusal(opened, error)
         self._refusals += 1
-        has_connection = opened is not None and not isinstance(error.__cause__ or error.__context__, OSError)
-        if not (is_definite and has_connection and self._refusals < REFUSALS_MAX):
+        is_reusable = opened is not None and opened.reusable_after_refusal
+        has_lost_connection = isinstance(error.__cause__ or error.__context__, OSError)
+        is_kept = is_definite and is_reusable and not has_lost_connection and self._refusals < REFUSALS_MAX
+        if not is_kept:
             self.close()
         return Completion("fail" if is_definite else "unknown", error=in_words(error))
 

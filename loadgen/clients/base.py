@@ -99,6 +99,8 @@ class Consumer(NamedTuple):
 class StoreClient(Client):
     """The base class of the shipped clients, with all that an audit needs to know about their servers."""
 
+    reusable_after_refusal = True
+
     name: ClassVar[str]
     """The kind of store, in an audit's results."""
     driver: ClassVar[str]

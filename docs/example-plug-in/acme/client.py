@@ -10,6 +10,7 @@ from blackstart import Client, DidNotHappen
 class Store(Client):
     name = "acme.store"
     functions = ("read", "write")
+    reusable_after_refusal = True  # each operation has a connection of its own
 
     def open(self, node):
         self.address = node.address

@@ -6,6 +6,8 @@ from blackstart import Client, DidNotHappen, Replaced
 
 
 class Store(Client):
+    reusable_after_refusal = True
+
     def open(self, node):
         self.address = node.address
 

@@ -118,7 +118,8 @@ def counting(*errors):
             raise error
 
     methods = {"open": lambda *_: calls.append("open"), "close": lambda _: calls.append("close"), "write": write}
-    connection = ClientThread(type("It", (Client,), methods), Register(WorkloadSettings()), lambda: NODE, 30.0)
+    kind = type("It", (Client,), {**methods, "reusable_after_refusal": True})
+    connection = ClientThread(kind, Register(WorkloadSettings()), lambda: NODE, 30.0)
     for _ in errors:
         connection.perform(PUT)
     connection.close()
@@ -141,8 +142,30 @@ def caused_by(cause):
         ((*[DidNotHappen()] * REFUSALS_MAX, None), 2),
     ],
 )
-def test_a_refusal_keeps_the_client_and_every_client_is_closed(errors, clients):
+def test_a_refusal_keeps_a_reusable_client_and_every_client_is_closed(errors, clients):
     assert counting(*errors) == clients
+
+
+class LeavesAnswersUnread(Client):
+    """A standby refuses a write in two lines, of which this client reads one."""
+
+    def open(self, node):
+        self.unread = []
+
+    def write(self, key, value):
+        self.unread.append("the rest of the refusal")
+        raise DidNotHappen("read-only")
+
+    def read(self, key):
+        self.unread.append("stored")
+        return self.unread.pop(0)
+
+
+def test_a_client_that_does_not_say_that_it_is_reusable_never_reads_an_earlier_answer():
+    connection = ClientThread(LeavesAnswersUnread, Register(WorkloadSettings()), lambda: NODE, 30.0)
+    assert connection.perform(PUT).outcome == "fail"
+    assert connection.perform(Invocation("read", "k"))[:2] == ("ok", "stored")
+    connection.close()
 
 
 def test_no_more_clients_connect_at_once_than_are_allowed_to():

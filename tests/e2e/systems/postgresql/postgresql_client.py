@@ -11,6 +11,7 @@ UPSERT = "INSERT INTO items VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET valu
 
 class PostgreSQL(Client):
     functions = ("read", "write", "compare_and_set", "txn")
+    reusable_after_refusal = True
 
     def open(self, node: Node) -> None:
         self.db = psycopg.connect(

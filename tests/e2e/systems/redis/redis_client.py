@@ -8,6 +8,8 @@ SWAP = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1],
 
 
 class Redis(Client):
+    reusable_after_refusal = True  # a refusal is one line
+
     def open(self, node: Node) -> None:
         self.stream = socket.create_connection((node.address, 6379), timeout=1).makefile("rw", newline="")
 

@@ -197,7 +197,7 @@ class Bridged(Linux):
                 continue
             host = self.host_of(node)
             if host.call("is_frozen", cgroup=was["cgroup"]) or not _writable(host, was["data"]):
-                host.call("kill", processes=[[was["pid"], was["started"]]], signal=signal.SIGKILL)
+                host.call("kill_cgroups", cgroups=[was["cgroup"]])
                 host.call("thaw", cgroups=[was["cgroup"]])
                 if self.running([node], DEATH_TIMEOUT_S):
                     raise PlatformError(f"{node} still runs {DEATH_TIMEOUT_S:g} s after SIGKILL")

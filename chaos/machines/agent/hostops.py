@@ -307,10 +307,8 @@ def remove_cgroups(root: str, timeout_s: float = 5.0) -> None:
     deadline = boot_clock() + timeout_s
     while os.path.isdir(root):
         groups = [path for path, _, _ in os.walk(root, topdown=False)]
+        kill_cgroups([root])
         for group in groups:
-            for pid in cgroup_pids(group):
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, 9)
             set_frozen(group, False)
             with contextlib.suppress(OSError):
                 os.rmdir(group)
@@ -327,6 +325,20 @@ def cgroup_pids(cgroup: str) -> list[int]:
         return [int(line) for line in Path(cgroup, "cgroup.procs").read_text().split()]
     except OSError:
         return []
+
+
+@op
+def kill_cgroups(cgroups: Sequence[str]) -> None:
+    """SIGKILL every process in the cgroups and below them. Only if they are frozen can none escape by forking.
+
+    In cgroup v1 a frozen process dies at the thaw, before it runs another instruction.
+    """
+    groups = [group for cgroup in cgroups for group, _, _ in os.walk(cgroup)]
+    # Cgroup v2 lists a process of another pid namespace as 0, which to kill(2) means our own process group.
+    pids = [pid for group in groups for pid in cgroup_pids(group) if pid > 0]
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, 9)
 
 
 def set_frozen(cgroup: str, frozen: bool) -> None:
@@ -418,7 +430,8 @@ def power_off(nodes: Sequence[dict[str, Any]], flag: int = EXT4_GOING_FLAGS_NOLO
     frozen = freeze(cgroups)
     try:
         shut = shutdown_fs([n["data"] for n in nodes if n.get("data")], flag)
-        kill([[n["pid"], n["started"]] for n in nodes])
+        # Not only process 1: the kernel ends the others only once that has exited, and until then they would run.
+        kill_cgroups(cgroups)
     finally:
         # Thawed whatever happens: a node that stays frozen would be a fault nobody asked for.
         thaw(cgroups)

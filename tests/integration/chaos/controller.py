@@ -55,7 +55,7 @@ def main(cluster_id: str, kind: str, moment: str, lease_s: float) -> None:
     if moment == "frozen":
         hostops.shutdown_fs = die
     if moment == "shut":
-        hostops.kill = die
+        hostops.kill_cgroups = die
     if moment == "half":
         die_at_second_write()
     if moment == "stopped":

@@ -1,4 +1,4 @@
-"""Host operations and the two ways to call them, without privilege: processes, answers, the helper's socket."""
+"""Host operations and the two ways to call them, most without privilege: processes, answers, the helper's socket."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -156,3 +157,40 @@ def test_a_cgroup_that_is_stuck_while_freezing_is_thawed_and_frozen_again(tmp_pa
     monkeypatch.setattr(hostops, "is_frozen", lambda cgroup: len(orders) > 1)
     hostops.freeze([str(tmp_path)])
     assert orders == [True, False, True]
+
+
+@pytest.fixture(params=["freezer", "unified", ""], ids=["v1", "v2-beside-v1", "v2"])
+def cgroup(request: pytest.FixtureRequest) -> Iterator[Path]:
+    """A cgroup of the test's own, with another below it."""
+    root = hostops.CGROUPS / request.param
+    if not os.access(root / "cgroup.procs", os.W_OK):
+        pytest.skip(f"this user can make no cgroup in {root}")
+    group = root / f"blackstart-test-{os.getpid()}"
+    (group / "below").mkdir(parents=True)
+    yield group
+    hostops.remove_cgroups(str(group))
+
+
+def test_no_process_of_a_node_outlives_a_power_cut(cgroup: Path) -> None:
+    main, worker, nested, bystander = children = [subprocess.Popen(["sleep", "60"]) for _ in range(4)]
+    try:
+        for child, group in ((main, cgroup), (worker, cgroup), (nested, cgroup / "below")):
+            (group / "cgroup.procs").write_text(str(child.pid))
+        hostops.power_off([{"pid": main.pid, "started": hostops.start_time(main.pid), "cgroup": str(cgroup)}])
+        assert [child.wait(10) for child in (main, worker, nested)] == [-9] * 3
+        assert bystander.poll() is None
+    finally:
+        for child in children:
+            child.kill()
+            child.wait()
+
+
+def test_a_power_cut_kills_before_it_thaws_and_signals_no_process_group(tmp_path, monkeypatch):
+    (tmp_path / "cgroup.procs").write_text("101\n0\n102\n")
+    orders = []
+    monkeypatch.setattr(hostops, "start_time", lambda pid: 1)
+    monkeypatch.setattr(hostops, "freeze", lambda cgroups: [])
+    monkeypatch.setattr(hostops, "thaw", lambda cgroups: orders.append("thaw"))
+    monkeypatch.setattr(hostops, "os", SimpleNamespace(walk=os.walk, kill=lambda pid, signal: orders.append(pid)))
+    hostops.power_off([{"pid": 101, "started": 1, "cgroup": str(tmp_path)}])
+    assert orders == [101, 102, "thaw"]

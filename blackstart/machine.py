@@ -136,6 +136,10 @@ class Machine(ABC):
         """Like :meth:`output`, for the report. Each line begins with its time as in RFC 3339, and a space."""
         return b""
 
+    def first_output(self, node: str, bytes_max: int) -> bytes:
+        """The beginning of the node's log, as in :meth:`timed_output`. It tells the report what a normal start says."""
+        return b""
+
     def credentials(self, node: str) -> Iterable[str]:
         """The secrets that the node was given, which are removed from its log."""
         return ()

@@ -205,10 +205,13 @@ class Pods(Clients):
         streams.check_port(self.site.api, self._present(node), port, timeout_s)
 
     def output(self, node: str, since_wall_s: float) -> bytes:
-        return self._log(node, since_wall_s, {})
+        return self._log(node, _end_of_log(since_wall_s))
 
     def timed_output(self, node: str, since_wall_s: float) -> bytes:
-        return self._log(node, since_wall_s, {"timestamps": "true"})
+        return self._log(node, {**_end_of_log(since_wall_s), "timestamps": "true"})
+
+    def first_output(self, node: str, bytes_max: int) -> bytes:
+        return self._log(node, {"limitBytes": bytes_max, "timestamps": "true"})
 
     def credentials(self, node: str) -> Iterable[str]:
         """Only those in the pod's own spec: Blackstart has no right to read Secrets."""
@@ -219,8 +222,7 @@ class Pods(Clients):
                 variables, [" ".join([*container.get("command", ()), *container.get("args", ())])]
             )
 
-    def _log(self, node: str, since_wall_s: float, options: Json) -> bytes:
-        query: Json = {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1, **options}
+    def _log(self, node: str, query: Json) -> bytes:
         try:
             path = self._present(node).path("log")
             return b"".join(self.site.api.lines(path, container=self.container(node), **query))
@@ -426,3 +428,8 @@ def with_clients(pairs: Collection[Pair], zones: Mapping[str, str]) -> set[Pair]
         for zone in zones_within(zones, targets):
             found.add((node, f"client-{zone}"))
     return found
+
+
+def _end_of_log(since_wall_s: float) -> Json:
+    """The query for the last lines that a container has printed since a time."""
+    return {"tailLines": LOG_LINES, "sinceSeconds": int(time.time() - since_wall_s) + 1}

@@ -11,11 +11,12 @@ from pathlib import Path
 from blackstart._shared import timekeeping
 from blackstart._shared.credentials import redacted
 from blackstart.machine import Machine
-from reports.rundir.logs import TIMED
+from reports.rundir.logs import START, TIMED, first_start, parse_log
 
 COLLECT_EVERY_S = 2.0
 LINES_MAX = 2000
 """Of each container that has been replaced."""
+START_BYTES_MAX = 64 << 10
 
 
 class NodeLogs:
@@ -30,6 +31,11 @@ class NodeLogs:
         self._began_wall_s = timekeeping.wall_s()
         self._collected: dict[str, dict[str, dict[str, None]]] = defaultdict(dict)
         """The timed lines of each node, by the instance that has printed them."""
+        self._beginnings: dict[str, bytes] = {}
+        """The beginning of each node's log. It is read now, since a fault may replace the node and its log."""
+        for node in machine.nodes:
+            with suppress(Exception):  # the health checks report an engine that does not answer
+                self._beginnings[node] = machine.first_output(node, START_BYTES_MAX)
 
     def keep_collecting(self, closing: threading.Event) -> None:
         """Read the logs as they grow, because that of a container or pod is deleted with it."""
@@ -61,10 +67,18 @@ class NodeLogs:
             texts = {
                 ".err": redacted(plain, secrets),
                 TIMED: "".join(f"{moment} {redacted(text, secrets)}\n" for moment, _, text in timed),
+                START: self._start_fingerprints(node, secrets),
             }
             for suffix, text in texts.items():
                 if text:
                     (directory / f"{node}{suffix}").write_text(text, encoding="utf-8")
+
+    def _start_fingerprints(self, node: str, secrets: Collection[str]) -> str:
+        log = self._beginnings.get(node, b"").decode(errors="replace")
+        start = first_start(list(parse_log(log, node)))
+        # Redacted like the stored lines, with which they are compared.
+        fingerprints = {line._replace(text=redacted(line.text, secrets)).fingerprint for line in start}
+        return "".join(f"{fingerprint}\n" for fingerprint in sorted(fingerprints))
 
     def _earlier_lines(self, node: str, current: Collection[str]) -> list[str]:
         """Those that can no longer be read from the node."""

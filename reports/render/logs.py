@@ -1,7 +1,7 @@
 """Selects the unusual lines of the nodes' logs at a run's key moments, for the report.
 
 A line is unusual unless one like it was logged while the load ran without a fault. So connections, slow queries and
-whatever else a node always says stay out.
+whatever else a node always says stay out. So do the lines of a node's normal start, when a fault has restarted it.
 """
 
 from __future__ import annotations
@@ -10,18 +10,20 @@ import math
 import re
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from reports.phrases import shortened, truncated
 from reports.render.lanes import Remark
 from reports.rundir import Event, FaultRecord, Verdict
-from reports.rundir.logs import LogLine
+from reports.rundir.logs import START_S, LogLine
 from reports.violations import violation_times
 
 BEFORE_S, AFTER_S = 0.5, 5.0
 BOOT_S = 2.0
 """A node speaks before its boot is confirmed."""
+RESTARTING = ("crash", "power-off", "restart", "disk-lost")
+"""The kinds of fault that start their targets again."""
 LINES_A_NODE = 12
 LAST_LINES = 4
 """Of those, so many are the node's last: a program that gives up says why at the end."""
@@ -49,15 +51,40 @@ class Excerpt(NamedTuple):
     is_open: bool
 
 
-def unusual(lines: Sequence[LogLine], events: Sequence[Event], faults: Sequence[FaultRecord]) -> list[LogLine]:
-    """The lines of a kind that no node logged between the start of the load and the first fault; and all panics."""
+def unusual(
+    lines: Sequence[LogLine],
+    events: Sequence[Event],
+    faults: Sequence[FaultRecord],
+    starts: Mapping[str, Collection[str]],
+) -> list[LogLine]:
+    """All panics, and the lines that belong neither to the calm before the first fault nor to a normal restart.
+
+    ``starts`` has the fingerprints of each node's first start.
+    """
     starts_s = [event["t"] for event in events if event.get("phase") == "steady-before"]
     calm_since_s = min(starts_s, default=0.0)
     injected_s = [fault.injected_s for fault in faults if fault.injected_s is not None]
     # Without a fault there is no time to compare with, and what the nodes say may be why none was injected.
     calm_until_s = min(injected_s, default=0.0) - BEFORE_S
     usual = {line.kind for line in lines if calm_since_s <= line.t < calm_until_s}
-    return [line for line in lines if line.kind not in usual or PANIC.search(line.text)]
+    # A node may start only in this run. An event's name does not tell a normal start from one that found damage.
+    early = {(line.node, line.kind) for line in lines if line.t < calm_since_s and not line.event}
+
+    def is_usual(line: LogLine) -> bool:
+        if line.kind in usual:
+            return True
+        is_of_a_start = (line.node, line.kind) in early or line.fingerprint in starts.get(line.node, ())
+        # At another time the same line is news: a restart that nobody asked for, or a connection that is refused.
+        return is_of_a_start and any(_restarts(fault, line.node, line.t) for fault in faults)
+
+    return [line for line in lines if not is_usual(line) or PANIC.search(line.text)]
+
+
+def _restarts(fault: FaultRecord, node: str, at_s: float) -> bool:
+    """Whether a node may be starting at this time because of the fault."""
+    if fault.kind not in RESTARTING or node not in fault.targets or fault.injected_s is None:
+        return False
+    return fault.injected_s <= at_s <= (fault.healed_s or math.inf) + START_S
 
 
 def remarks(lines: Sequence[LogLine], moments_s: Sequence[float]) -> list[Remark]:

@@ -20,7 +20,7 @@ from reports.render import logs
 from reports.render.charts import Axis
 from reports.run_claims import decided
 from reports.rundir import CheckResult, FaultRecord, RunDir, RunDirError, Verdict
-from reports.rundir.logs import LogLine
+from reports.rundir.logs import LogLine, read_starts
 from reports.rundir.verdict import AlertRecord
 from reports.violations import times_of
 
@@ -89,7 +89,8 @@ class ReportedRun:
 
     @cached_property
     def unusual_lines(self) -> list[LogLine]:
-        return logs.unusual(self.evidence.system.log_lines(), self.evidence.events, self.verdict.faults)
+        starts = read_starts(self.evidence.run.nodes)
+        return logs.unusual(self.evidence.system.log_lines(), self.evidence.events, self.verdict.faults, starts)
 
     @property
     def has_routes(self) -> bool:

@@ -298,6 +298,20 @@ class Containers(Machine):
     def timed_output(self, node: str, since_wall_s: float) -> bytes:
         return self._log(node, since_wall_s, timestamps=True)
 
+    def first_output(self, node: str, bytes_max: int) -> bytes:
+        try:
+            # The engine can cut a log only at its beginning, so the stream is dropped once there is enough.
+            stream = self.api.logs(self.instance(node), stream=True, follow=False, timestamps=True)
+        except docker.errors.APIError:  # gone, or its logging driver cannot be read
+            return b""
+        beginning = bytearray()
+        with contextlib.closing(stream):
+            for chunk in stream:
+                beginning += chunk
+                if len(beginning) >= bytes_max:
+                    break
+        return bytes(beginning[:bytes_max])
+
     def _log(self, node: str, since_wall_s: float, *, timestamps: bool) -> bytes:
         container = self.instance(node)
         try:

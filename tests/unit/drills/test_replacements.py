@@ -174,6 +174,7 @@ def test_a_node_keeps_the_log_of_the_container_that_is_gone(engine, tmp_path):
 @pytest.mark.parametrize("afterwards", ["2 new\n", "1 old\n2 new\n"])
 def test_a_machine_that_names_no_instances_has_each_line_once(tmp_path, afterwards):
     pods = Mock(nodes={"web": Mock(role="web")}, instance=lambda node: "", credentials=lambda node: ())
+    pods.first_output.return_value = b""
     logs = NodeLogs(pods, ())
     pods.timed_output.return_value = b"1 old\n"
     logs.collect(0)

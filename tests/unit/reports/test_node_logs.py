@@ -1,11 +1,15 @@
 """The nodes' logs in the report."""
 
+from unittest.mock import Mock
+
 import pytest
+from msgspec.structs import replace
 
 from blackstart._shared.credentials import credentials_in, redacted
+from chaos.systems.logs import NodeLogs
 from reports.render.logs import LINES_A_NODE, excerpts, remarks, unusual
 from reports.rundir import CheckResult, FaultRecord, Verdict
-from reports.rundir.logs import LogLine, read_log_lines
+from reports.rundir.logs import LogLine, read_log_lines, read_starts
 
 FAULT = FaultRecord(name="cut", kind="partition", injected_s=10.0, healed_s=30.0)
 LOST = CheckResult(name="durability", result="failed", findings=[{"what": "lost", "invoked_s": 20.0}])
@@ -14,7 +18,7 @@ LOST = CheckResult(name="durability", result="failed", findings=[{"what": "lost"
 def shown(directory, lines, checks=()):
     text = "".join(f"1970-01-01T02:00:{second:02}.123456789+01:00 {line}\n" for second, line in lines)
     (directory / "db.1.timed").write_text(text + "a line without a time\n")
-    read = unusual(read_log_lines(directory, 3600.0), [], [FAULT])
+    read = unusual(read_log_lines(directory, 3600.0), [], [FAULT], {})
     verdict = Verdict(verdict="failed", playbook="x", faults=[FAULT], checks=list(checks))
     return {found.title: [(line.node, line.text) for line in found.lines] for found in excerpts(read, verdict)}
 
@@ -38,9 +42,41 @@ def test_what_a_node_logs_without_a_fault_too_is_left_out(tmp_path):
     ]
 
 
-def test_a_start_before_the_load_does_not_make_a_restart_usual():
-    lines = [LogLine(1.0, "db", "starting up"), LogLine(31.0, "db", "starting up")]
-    assert unusual(lines, [{"t": 4.0, "phase": "steady-before"}], [FAULT]) == lines
+LOAD_BEGINS = [{"t": 4.0, "phase": "steady-before"}]
+CRASH = FaultRecord(name="crash", kind="crash", targets=["db"], injected_s=10.0, healed_s=30.0)
+FIRST_START = """\
+2026-12-30T10:00:00Z 30 Dec 2026 Shop 1.2, with the key sesame
+2026-12-30T10:00:01Z \x1b[32mRunning migrations
+2026-12-30T10:00:02Z generated the password hunter
+2026-12-30T10:00:20Z replaying the journal
+"""
+
+
+def test_a_restart_is_unusual_only_in_what_the_first_start_did_not_say(tmp_path):
+    restart = ["04 Jan 2027 Shop 1.2, with the key sesame", "Running migrations", "replaying the journal"]
+    machine = Mock(nodes={"db": Mock(role="db")}, instance=lambda node: "", credentials=lambda node: ["sesame"])
+    machine.first_output.return_value = FIRST_START.encode()
+    machine.output.return_value = b""
+    machine.timed_output.return_value = "".join(f"1970-01-01T00:00:31Z {line}\n" for line in restart).encode()
+    NodeLogs(machine, ()).store(tmp_path)
+    lines = unusual(read_log_lines(tmp_path, 0.0), LOAD_BEGINS, [CRASH], read_starts(tmp_path))
+    assert [line.text for line in lines] == ["replaying the journal"]
+    assert not any("hunter" in file.read_text() for file in tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("line", "fault", "is_unusual"),
+    [
+        (LogLine(31.0, "db", "connection refused"), CRASH, False),
+        (LogLine(31.0, "db", "connection refused"), replace(CRASH, kind="partition"), True),
+        (LogLine(31.0, "web", "connection refused"), CRASH, True),
+        (LogLine(61.0, "db", "connection refused"), CRASH, True),
+        (LogLine(31.0, "db", "panic: oh"), CRASH, True),
+        (LogLine(31.0, "db", "recovered replicas=0", "recovered"), CRASH, True),
+    ],
+)
+def test_a_line_from_before_the_load_is_usual_only_while_a_fault_restarts_its_node(line, fault, is_unusual):
+    assert (line in unusual([line._replace(t=1.0), line], LOAD_BEGINS, [fault], {})) == is_unusual
 
 
 def test_the_timeline_prefers_trouble_near_its_moments_and_names_each_kind_once():

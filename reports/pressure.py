@@ -8,7 +8,7 @@ import msgspec
 
 from blackstart.excuses import Excuse
 from reports.phrases import seconds, whole_percent
-from reports.rundir import Expectation, Operation
+from reports.rundir import Expectation
 from reports.rundir.host import HostSample
 
 SHARE_MAX = 0.25
@@ -57,11 +57,6 @@ class HostPressure:
             if sample.end_s + LINGERS_S >= end_s:
                 return True
         return False
-
-    def explains(self, operation: Operation, start_ns: int) -> bool:
-        """Whether a request timed out under CPU contention. A refusal is the system's own decision."""
-        at = (operation.invoked_ns - start_ns) / 1e9
-        return operation.outcome == "unknown" and self.covers((at, at))
 
     def qualify(self, result: Expectation, periods: Sequence[Period], *, excusable: bool) -> Expectation:
         """Add the CPU pressure during ``periods`` to a failed result's reason. An ``excusable`` result that failed only

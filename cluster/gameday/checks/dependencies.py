@@ -18,6 +18,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse, Excused
+from cluster.gameday.checks.timeouts import timed_out_on_busy_host
 from reports.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding
 from reports.metrics import fault_records, is_good, load_operations
 from reports.phrases import counted
@@ -189,7 +190,7 @@ def _static_stability(
         warm = [operation for operation in sent if operation.az not in cold]
         bad = [operation for operation in warm if not is_good(operation)]
         served += len(warm) - len(bad)
-        bad = [operation for operation in bad if not pressure.explains(operation, start_ns)]
+        bad = [operation for operation in bad if not timed_out_on_busy_host(operation, pressure, start_ns)]
         if len(warm) >= REQUESTS_MIN and len(bad) > (1 - SERVED_MIN) * len(warm):
             roles = " and ".join(sorted({outage.role for outage in away}))
             what = (

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from blackstart.excuses import Excuse, Excused
 from cluster.core.paxos import causes
+from cluster.gameday.checks.timeouts import timed_out_on_busy_host
 from cluster.gameday.reports.deployments import Story, stories
 from reports.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.metrics import fault_records, load_operations
@@ -123,7 +124,7 @@ def _felt(
         lost = [node for node in event.get("nodes", ()) if node in stopped and event["why"] == causes.SILENT]
         if lost and not any(begin <= at <= end for begin, end in others):
             yield f"stopped {lost[0]} while it led {event['group']}, which had to wait for its lease"
-    failed = [operation for operation in story.failed if not pressure.explains(operation, story.start_ns)]
+    failed = [each for each in story.failed if not timed_out_on_busy_host(each, pressure, story.start_ns)]
     times = [(operation.invoked_ns - story.start_ns) / 1e9 for operation in failed]
     own = [at for at in times if not any(begin <= at <= end for begin, end in others)]
     if len(own) > action.options["client-errors"]:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from blackstart.history import NEVER_NS
 from cluster.gameday.checks import (
     archive_agrees,
     dependencies,
@@ -196,7 +197,7 @@ def rolled_back(runs: dict[str, str]) -> Mutation:
 
 
 TORN = '{"t": 9, "eve'
-UNANSWERED = {"outcome": "unknown", "error": "timeout"}
+UNANSWERED = {"outcome": "unknown", "error": "timeout", "answered_ns": NEVER_NS}
 THROTTLED = {"outcome": "fail", "error": "ThrottlingException"}
 GROUP, INDEX, RECORDS = "scrub.groups.0", "indexes.tables.0.indexes.0", "stream.readings.0.records"
 OF_A_SCRUB: list[tuple[str, Mutation, str]] = [
@@ -431,6 +432,28 @@ def test_clock_skew_does_not_excuse_a_write_that_loses_to_what_it_replaced(repla
     later = operation("put", 2, 2 * S + S // 10, 4 * S, value="b", observed=replaced, endpoint="far")
     old_wins = [alter(f"regions.regions.{region}.k", "a") for region in ("r1", "r2", "r3")]
     assert judged(regions.check_run, replicated(), tmp_path, alter("history.1", later), *old_wins) == expected
+
+
+@pytest.mark.excuse("busy-host")
+@pytest.mark.parametrize(
+    ("op", "outcome", "status", "waited_s", "is_excused"),
+    [
+        pytest.param("put", "unknown", 500, 1.0, True, id="a write whose leader is silent"),
+        pytest.param("get", "fail", 503, 1.0, True, id="a read whose leader is silent"),
+        pytest.param("put", "fail", 503, 0.96, True, id="a write that finds no leader in time"),
+        pytest.param("eget", "fail", 503, 0.31, True, id="an eventual read whose replica is silent"),
+        pytest.param("get", "fail", 503, 0.5, False, id="a refused read"),
+        pytest.param("eget", "fail", 503, 0.1, False, id="a refused eventual read"),
+        pytest.param("put", "fail", 503, 0.5, False, id="a refused write"),
+        pytest.param("put", "unknown", 500, 0.01, False, id="a prompt error"),
+        pytest.param("get", "fail", 400, 1.0, False, id="a late refusal"),
+    ],
+)
+def test_a_busy_host_excuses_only_requests_that_ran_out_of_time(op, outcome, status, waited_s, is_excused, tmp_path):
+    invoked_ns = 3 * S // 2
+    failure = operation(op, 30, invoked_ns, invoked_ns + round(waited_s * S), outcome=outcome, status=status)
+    expected = ("unknown", ["busy-host"]) if is_excused else FAILED
+    assert judged(deployments.check, deployed(), tmp_path, busy(5, alter("history.30", failure))) == expected
 
 
 @pytest.mark.excuse("other-fault")

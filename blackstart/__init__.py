@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from blackstart.client import BadClient, Client, DidNotHappen, Invocation, Node, Replaced
     from blackstart.errors import FaultRefused
     from blackstart.fault import Fault, Spec
-    from blackstart.history import Anomaly, Call, Model, Undecided
+    from blackstart.history import Anomaly, Call, GaveUp, Model, Undecided
     from blackstart.machine import Machine
     from blackstart.options import Options
     from blackstart.prober import ProbeFailed, Prober
@@ -32,6 +32,7 @@ __all__ = [
     "Evidence",
     "Fault",
     "FaultRefused",
+    "GaveUp",
     "Invocation",
     "Kill",
     "Lease",

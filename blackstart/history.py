@@ -85,3 +85,7 @@ class Anomaly(NamedTuple):
 
 class Undecided(Exception):
     """Raised if a history neither proves nor refutes a consistency model. The message says why, and what would help."""
+
+
+class GaveUp(Undecided):
+    """Raised if a search has used up its budget, so that it may have overlooked a violation."""

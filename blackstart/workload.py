@@ -109,7 +109,7 @@ class Workload(ABC):
         """The anomalies that the model forbids among the calls on one key, which are in order of invocation.
 
         It is called only if one of them :meth:`can_refute` a model. Return none only if the model holds, and raise
-        :class:`Undecided` if the history does not tell.
+        :class:`Undecided` if the history does not tell, or its subclass :class:`GaveUp` if a search was cut short.
         """
 
     @classmethod

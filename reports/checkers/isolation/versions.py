@@ -16,7 +16,7 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from blackstart.history import NEVER_NS, Anomaly, Level, Undecided
+from blackstart.history import NEVER_NS, Anomaly, GaveUp, Level, Undecided
 from reports.checkers.isolation.dependencies import Dependencies
 from reports.checkers.isolation.graph import RW, WW, Cycle, SnapshotGraph, cycles
 
@@ -165,7 +165,7 @@ class _Schedule:
 
     def _decide(self, pair: Pair) -> bool:
         if self.visits > VISITS_MAX:
-            raise Undecided("the search for the order of the writes gave up; lists, with a final read, reveal it")
+            raise GaveUp("the search for the order of the writes gave up; lists, with a final read, reveal it")
         guess = len(self.guesses)
         self.guesses.append(min(pair, pair.reversed(), key=self._displacement))
         self.moved.add(pair.later)

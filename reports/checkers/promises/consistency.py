@@ -21,7 +21,7 @@ from reports.checkers.workloads import sessions
 from reports.checkers.workloads.queue import AT_MOST_ONCE
 from reports.checkers.workloads.registry import workload_named
 from reports.checkers.workloads.strength import strongest
-from reports.checkers.workloads.verdict import NEED_EVERY_KEY, judge
+from reports.checkers.workloads.verdict import KEYS_GIVEN_UP, NEED_EVERY_KEY, judge
 from reports.histories.calls import Recording
 from reports.histories.runs import calls_of
 from reports.phrases import counted, latency, listed, shortened
@@ -104,7 +104,7 @@ def _judge_despite(allowed: AllowedLosses, nodes: list[str], workload: type[Work
         if early.result == "failed":
             return early
         # A beginning need not test the model, but a search that gave up may have overlooked a violation.
-        if "gave up" in early.why:
+        if KEYS_GIVEN_UP in early.counts:
             result = early
     return result
 

@@ -13,7 +13,7 @@ from operator import add
 from statistics import mode
 from typing import Any
 
-from blackstart.history import Anomaly, Call, Model, Undecided
+from blackstart.history import Anomaly, Call, GaveUp, Model
 from reports.checkers.isolation.bank import broken_invariant
 from reports.checkers.search import Candidate, Exhausted, find_order, find_order_at_any_time
 from reports.checkers.workloads.reads import successful_reads
@@ -74,5 +74,5 @@ def _search(calls: Sequence[Call], reads: dict[int, dict[str, int]], model: Mode
         optional += [[step._replace(read_only=False)] for step in certain if step.read_only and step not in early]
         outcome = find_order_at_any_time(certain, optional, _NOT_SHOWN, apply, model.budget)
     if isinstance(outcome, Exhausted):
-        raise Undecided("the search for an order of the transfers gave up; the weaker model 'invariants' holds")
+        raise GaveUp("the search for an order of the transfers gave up; the weaker model 'invariants' holds")
     return anomalies_of(outcome, calls)

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from blackstart.history import LINEARIZABLE, NEVER_NS, Anomaly, Call, Model, Undecided
+from blackstart.history import LINEARIZABLE, NEVER_NS, Anomaly, Call, GaveUp, Model, Undecided
 from reports.checkers.workloads.sequential import GAVE_UP, linearize
 from reports.phrases import counted
 
@@ -132,7 +132,7 @@ class _Queue:
         if "drain" in self.unanswered:
             raise Undecided("an unanswered drain may have taken any messages; record it as single dequeues")
         if len(self.calls) > _SEARCHED_MAX:
-            raise Undecided(GAVE_UP)
+            raise GaveUp(GAVE_UP)
         empty: tuple[Hashable, ...] = ()
         return linearize(self.calls, empty, _apply, budget // (1 + len(self.calls) // 100))
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from blackstart.history import BOUNDED_STALENESS, EVENTUAL, LINEARIZABLE, Anomaly, Call, Model, Undecided
+from blackstart.history import BOUNDED_STALENESS, EVENTUAL, LINEARIZABLE, Anomaly, Call, GaveUp, Model, Undecided
 from reports.checkers.access import Terms
 from reports.checkers.linearizability import Judge
 from reports.checkers.workloads import sessions
@@ -53,7 +53,7 @@ def _linearize(calls: Sequence[Call], budget: int) -> list[Anomaly]:
         return linearize(calls, sessions.EMPTY, sessions.apply, budget, few_states=True)
     result = Judge(budget, _TERMS)([_Access(number, call) for number, call in enumerate(calls)])
     if result.gave_up:
-        raise Undecided(GAVE_UP)
+        raise GaveUp(GAVE_UP)
     anomalies = []
     for what, access, related in result.contradictions:
         involved = tuple(each.number for each in (access, *related))

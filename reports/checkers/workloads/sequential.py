@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
-from blackstart.history import Anomaly, Call, Undecided
+from blackstart.history import Anomaly, Call, GaveUp
 from reports.checkers.search import Candidate, Exhausted, StateT, Stuck, find_order
 
 GAVE_UP = "the search gave up: too many operations are concurrent or unanswered; use more keys, or unique values"
@@ -47,7 +47,7 @@ def candidates(calls: Sequence[Call]) -> tuple[list[Candidate], list[list[Candid
 def anomalies_of(outcome: Stuck[Any, Candidate] | Exhausted | None, calls: Sequence[Call]) -> list[Anomaly]:
     """Report the call at which a search got stuck, with the last write that had been acknowledged before it."""
     if isinstance(outcome, Exhausted):
-        raise Undecided(GAVE_UP)
+        raise GaveUp(GAVE_UP)
     if outcome is None:
         return []
     stuck = calls[outcome.step.number]

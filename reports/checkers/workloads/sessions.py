@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from blackstart.history import Anomaly, Call, Level, Model, Undecided
+from blackstart.history import Anomaly, Call, GaveUp, Level, Model
 from reports.checkers.isolation.dependencies import Step
 from reports.checkers.isolation.graph import PROCESS, cycles
 from reports.checkers.isolation.registers import RegisterDependencies
@@ -101,6 +101,6 @@ def _search(calls: Sequence[Call], followers: Followers, budget: int) -> list[An
         return after and settle(after, [*waiting, *followers.get(number, ())])
 
     if len(calls) * max(map(len, followers.values()), default=0) > CELLS_MAX:
-        raise Undecided(GAVE_UP)
+        raise GaveUp(GAVE_UP)
     initial = settle(EMPTY, list(followers.get(None, ())))
     return anomalies_of(find_order(*candidates(calls), initial, step, budget), calls)

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Sequence
 
 from msgspec.structs import replace
 
-from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, Model, Undecided
+from blackstart.history import BOUNDED_STALENESS, Anomaly, Call, GaveUp, Model, Undecided
 from blackstart.workload import Workload
 from reports.checkers.evidence import History, conclude
 from reports.checkers.workloads.counter import OUT_OF_BOUNDS
@@ -21,6 +21,8 @@ Example = tuple[Anomaly, list[Call]]
 _BUDGET_MIN = 4_000
 NEED_EVERY_KEY = ("eventual", "at-least-once", "exactly-once")
 """Models that promise that something happens, which a key without reads cannot show."""
+KEYS_GIVEN_UP = "keys-given-up"
+"""In a result's ``counts``: the keys on which a search gave up."""
 
 
 def recognise_and_judge(
@@ -41,6 +43,7 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
         by_key.setdefault(call.key, []).append(call)
     examples: dict[str, list[Example]] = {}
     examined, doubt = 0, _too_short(recording.calls, model)
+    given_up = 0
     for key, calls in by_key.items():
         try:
             if not any(map(workload.can_refute, calls)):
@@ -52,6 +55,7 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
                 involved = [calls[number] for number in sorted(set(anomaly.involved))]
                 examples.setdefault(anomaly.kind, []).append((anomaly, involved))
         except Undecided as why:
+            given_up += isinstance(why, GaveUp)
             doubt = doubt or (str(why) if key is None else f"key {key}: {why}")
             model = model._replace(budget=max(_BUDGET_MIN, model.budget // 8))  # or many hard keys would take hours
     findings = [_finding(*min(examples[kind], key=_size), len(examples[kind])) for kind in sorted(examples)]
@@ -64,6 +68,8 @@ def judge(recording: Recording, workload: type[Workload], model: Model, damage: 
         fine=f"the model explains {counted(examined, 'operation')}",
         bad=lambda _: f"found {listed([_named(finding) for finding in findings])}",
     )
+    if given_up:
+        result = replace(result, counts={KEYS_GIVEN_UP: given_up})
     if not recording.timed:
         return result
     # An anomaly is complete with the last of its calls.

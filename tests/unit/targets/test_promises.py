@@ -7,11 +7,13 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from blackstart import GaveUp, Undecided
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from chaos.commands.show import promise_text
 from chaos.systems.file import TargetFile
 from chaos.systems.promises import history_checks, promises_of
+from loadgen.workloads.register import Register
 from reports.checkers.evidence import History
 from reports.judge import gather, judge
 from reports.render.page import render
@@ -259,3 +261,26 @@ def test_without_a_model_stale_reads_are_allowed_and_losses_are_not(judged, fina
     results = {check.name: check.result for check in verdict.checks if check.result != "skipped"}
     assert results["durability"] == result
     assert results.keys().isdisjoint({"consistency", "linearizability"})
+
+
+@pytest.mark.parametrize(
+    ("doubts", "expected"),
+    [
+        ({"l": GaveUp("too hard")}, "unknown"),
+        ({"k": Undecided("no final read"), "l": GaveUp("too hard")}, "unknown"),
+        ({"l": Undecided("the client gave up before its final read")}, "ok"),
+    ],
+)
+def test_a_loss_is_not_excused_if_a_search_of_the_time_before_it_was_cut_short(judged, monkeypatch, doubts, expected):
+    check = Register.check
+
+    def doubting(calls, model):
+        doubt = doubts.get(str(calls[0].key)[-1])
+        if doubt and not any(call.final for call in calls):
+            raise doubt
+        return check(calls, model)
+
+    monkeypatch.setattr(Register, "check", staticmethod(doubting))
+    lossy = register("put a 1, put b 9.3, get b 9.5, get a 15, final a 50")
+    other = [replace(each, key="l") for each in register("put c 2, put d 9.4, get d 9.6, get c 16, final c 51")]
+    assert judged("durability: 1s", lossy + other, healed_s=40)[1].checks[0].result == expected

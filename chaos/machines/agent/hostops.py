@@ -13,7 +13,6 @@ from __future__ import annotations
 import argparse
 import base64
 import contextlib
-import ctypes
 import errno
 import fcntl
 import hashlib
@@ -510,42 +509,6 @@ def run(argv: Sequence[str], pid: int | None = None, stdin: str | None = None, t
 
 def in_netns(pid: int | None) -> list[str]:
     return [] if pid is None else ["nsenter", "-t", str(pid), "-n", "--"]
-
-
-@op
-def probe_tcp(pid: int, address: str, port: int, timeout_s: float = 1.0) -> dict[str, Any]:
-    """Whether a TCP connection from the process's network namespace is answered: proof of what a cut really does.
-
-    ``{"result": "connected" | "refused" | "silent" | "unreachable", "seconds": float}``
-    """
-    found: list[dict[str, Any]] = []
-    # A thread of its own: setns is per thread, and this thread never comes back to the host's network.
-    thread = threading.Thread(target=lambda: found.append(connect_inside(pid, address, port, timeout_s)))
-    thread.start()
-    thread.join()
-    if "error" in found[0]:
-        raise OpFailed(found[0]["error"])
-    return found[0]
-
-
-def connect_inside(pid: int, address: str, port: int, timeout_s: float) -> dict[str, Any]:
-    try:
-        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
-            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) != 0:
-                return {"error": f"setns: {os.strerror(ctypes.get_errno())}"}
-    except OSError as error:
-        return {"error": f"process {pid}: {error}"}
-    begun = boot_clock()
-    try:
-        socket.create_connection((address, port), timeout=timeout_s).close()
-        result = "connected"
-    except ConnectionRefusedError:
-        result = "refused"
-    except TimeoutError:
-        result = "silent"
-    except OSError as error:
-        result = "silent" if error.errno == errno.EHOSTUNREACH else "unreachable"
-    return {"result": result, "seconds": boot_clock() - begun}
 
 
 @op

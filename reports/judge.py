@@ -128,7 +128,7 @@ def judge(
     ``run`` event; ``also`` are check results that cannot be recomputed from the directory, such as a simulator's.
     ``accepted`` are labels of untested claims, besides those that the run itself accepted."""
     plan, events = evidence.plan, evidence.events
-    ended, reason = _ending(events, ended, reason)
+    ended, reason = ending(events, ended, reason)
     checks = [
         *run_checks(evidence.run, evidence.history, _required(evidence), plan.extra.get("known_checks", ())),
         *also,
@@ -250,7 +250,8 @@ def _ledger(run: RunDir) -> list[DamageEntry]:
         return []
 
 
-def _ending(events: Sequence[Event], ended: str | None, reason: str | None) -> tuple[str, str]:
+def ending(events: Sequence[Event], ended: str | None, reason: str | None) -> tuple[str, str]:
+    """How a run ended, and why. What the caller does not know is taken from the timeline."""
     last = next((e for e in reversed(events) if e.get("event") == "run" and e.get("state") == "end"), None)
     if ended is None:
         # without an end event the controller died in the middle: nothing vouches for what came after

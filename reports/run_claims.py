@@ -39,13 +39,19 @@ def decided(
         claims = list(_claims(draft, plan, reason, gaps))
     subject, setting = wording.subject(draft, plan), wording.story(draft, plan)
     decision = decide(claims, subject, setting, [*plan.extra.get("accepted", ()), *accepted], stop)
-    verdict = msgspec.structs.replace(draft, verdict=decision.word, claims=decision.claims)
+    stop_reason = stop.reason if stop else ""
+    verdict = msgspec.structs.replace(draft, verdict=decision.word, claims=decision.claims, stop_reason=stop_reason)
     why = [wording.headline(decision.sentence, verdict, plan)]
     why += [_explained(result) for result in _results(verdict) if result.result == "failed"]
     why += [claim.text for claim in decision.claims if claim.state == "untested" and claim.blocks and not claim.stopped]
     if stop is not None and draft.ended != "error":
         why.append(f"the run was {stop.word}: {stop.reason}")
     return msgspec.structs.replace(verdict, why=why)
+
+
+def fault_claim_id(fault: FaultRecord) -> str:
+    """The id of the claim that a fault has had its effect."""
+    return as_id(f"fault:{fault.name}")
 
 
 def _stop(ended: str, reason: str) -> Stop | None:
@@ -116,17 +122,16 @@ def _of_faults(faults: Sequence[FaultRecord]) -> Iterator[Claim]:
     if faults and all(fault.effect == "skipped" for fault in faults):
         yield Claim("faults", "untested", "every fault was skipped: it exceeded the budget or had no targets")
     for fault in faults:
-        name = as_id(f"fault:{fault.name}")
+        name = fault_claim_id(fault)
         if fault.effect == "confirmed":
             yield Claim(name, "held", evidence=1)
         elif fault.effect == "skipped":
             # The playbook's own budget, or its 'on-empty: skip', left it out.
             yield Claim(name, "untested", fault.detail, excluded=True)
         elif fault.effect == "planned":
-            yield Claim(name, "untested", f"the fault '{fault.name}' was never injected")
+            yield Claim(name, "untested", wording.unconfirmed(fault))
         else:
-            effect, detail = fault.effect.replace("-", " "), fault.detail or "no detail"
-            yield Claim(name, "untested", f"the effect of the fault '{fault.name}' is {effect}: {detail}")
+            yield Claim(name, "untested", f"{wording.unconfirmed(fault)}: {fault.detail or 'no detail'}")
 
 
 def _of_system(draft: Verdict) -> Iterator[Claim]:

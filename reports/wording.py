@@ -108,6 +108,13 @@ def meanwhile(recovery: Recovery, verdict: Verdict, plan: Plan) -> str:
     return f"with {place_in(plan, fault.targets)} still down"
 
 
+def unconfirmed(fault: FaultRecord) -> str:
+    """A clause for a fault that was neither confirmed nor skipped."""
+    if fault.effect == "planned":
+        return f"the fault '{fault.name}' was never injected"
+    return f"the effect of the fault '{fault.name}' is {fault.effect.replace('-', ' ')}"
+
+
 def _passed(verdict: Verdict) -> dict[str, CheckResult]:
     return {check.name: check for check in verdict.checks if check.result == "ok"}
 

@@ -8,20 +8,33 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from blackstart.claims import Claim
+from blackstart.claims import Claim, as_id
 from blackstart.excuses import Excuse
 from reports import wording
+from reports.checkers import application_writes
 from reports.checkers.corruption import Tally
 from reports.checkers.registry import checks
 from reports.expectations import STEADY_STATE
 from reports.first_violation import Circumstances, Violation, circumstances
-from reports.phrases import capitalised, counted, listed, truncated
-from reports.rundir import FaultRecord, Plan, Verdict
+from reports.phrases import capitalised, counted, every, listed, truncated
+from reports.run_claims import fault_claim_id
+from reports.rundir import CheckResult, FaultRecord, Plan, Verdict
 
 CHARACTERS_MAX = 125
 """What fits into two lines of a page that is 1,400 pixels wide."""
 FAULTS_NAMED_MAX = 2
 STALE_READ = "a read returned stale data"
+GAPS = {
+    "platform": "the platform failed",
+    "playbook": "the playbook cannot work as it is written",
+    "steady-state": "there was no steady state to begin with",
+    "timeline": "part of the timeline cannot be read",
+    "alerts": "the alerts were not watched throughout",
+    "load:sent": "most of the load was never sent",
+    "faults": "every fault was skipped",
+    "system": "nothing about the system was checked",
+}
+"""The gaps of a run as a whole, by the ids of their claims, without the details that those have."""
 
 
 def fitting(*candidates: str, names: Collection[str] = ()) -> str:
@@ -36,10 +49,9 @@ def headline(verdict: Verdict, plan: Plan, violation: Violation | None) -> str:
     if verdict.verdict == "passed":
         return _pass(verdict, plan)
     if verdict.verdict == "invalid":
-        return _no_verdict(verdict.claims)
+        return _no_verdict(verdict)
     stop = f"the run was {verdict.verdict}"
-    explained = next((why for why in verdict.why if why.startswith(f"{stop}: ")), stop)
-    return fitting(explained)
+    return fitting(f"{stop}: {verdict.stop_reason}" if verdict.stop_reason else stop)
 
 
 def clauses(claims: Sequence[Claim], state: str) -> list[str]:
@@ -57,9 +69,7 @@ def _failure(verdict: Verdict, plan: Plan, violation: Violation | None) -> str:
 
 
 def _pass(verdict: Verdict, plan: Plan) -> str:
-    proofs = clauses(verdict.claims, "held")
-    # The rest of a proof is its reservations, which stand below the headline.
-    outcome = next((proof.partition(" (")[0].partition(", ")[0] for proof in proofs), "everything held")
+    outcome = _main_proof(verdict)
     settings = _settings(circumstances(None, verdict), verdict, plan)
     candidates = [*(_joined(outcome, setting) for setting in settings), outcome]
     tally = Tally.of(verdict.damage)
@@ -68,26 +78,60 @@ def _pass(verdict: Verdict, plan: Plan) -> str:
     return fitting(*candidates)
 
 
+def _main_proof(verdict: Verdict) -> str:
+    """The weightiest thing that a run has proved, without the reservations that stand below the headline."""
+    claim = next((claim for claim in verdict.claims if claim.state == "held" and claim.text), None)
+    if claim is None:
+        return "everything held"
+    check = next((check for check in verdict.checks if as_id(check.name) == claim.id), None)
+    if check is None:
+        return claim.text
+    if check.name == application_writes.NAME:
+        return _journeys_proof(check)
+    if check.name == "durability" and check.found:
+        return f"{wording.failed_check(check)} within the allowed window"
+    return claim.text
+
+
+def _journeys_proof(check: CheckResult) -> str:
+    if check.counts.get(application_writes.AFTER_THE_BACKUP):
+        return "the backup has every earlier write"
+    there = f"{every(check.looked_at, 'acknowledged write is', 'acknowledged writes are')} there"
+    were_all_listed = check.counts.get(application_writes.UNLISTED) == 0
+    if were_all_listed and not check.counts.get(application_writes.REPLACED):
+        return f"{there} exactly once"
+    return there
+
+
 def _joined(outcome: str, setting: str) -> str:
     """At the end of an outcome of several clauses, the faults would seem to belong to the last."""
-    if ": " in outcome or "; " in outcome:
+    if any(mark in outcome for mark in (": ", "; ", ", ")):
         return f"{setting}, {outcome}"
     return f"{outcome} {setting}"
 
 
-def _no_verdict(claims: Sequence[Claim]) -> str:
-    gap = next((claim for claim in claims if claim.state == "untested" and claim.blocks), None)
+def _no_verdict(verdict: Verdict) -> str:
+    gap = next((claim for claim in verdict.claims if claim.state == "untested" and claim.blocks), None)
     if gap is None:
         return "No verdict, because nothing was checked"
     if any(use.excuse == Excuse.BUSY_HOST.id for use in gap.excused):
         return "No verdict, because other work kept the machine too busy to judge the timing"
+    return fitting(f"No verdict, because {_cause_of(gap, verdict)}")
+
+
+def _cause_of(gap: Claim, verdict: Verdict) -> str:
+    """Why a claim is untested, in a few words."""
     if gap.id in checks():
         title = checks()[gap.id].title
-        return fitting(f"No verdict, because there is no proof that {title[0].lower()}{title[1:]}")
-    reason = gap.text.removeprefix(STEADY_STATE).partition(": ")[0]
-    if " " not in reason or gap.text.startswith(STEADY_STATE) or gap.id.startswith("alarm-"):
-        reason = f"{reason} could not be judged"  # the name of a check or an expectation
-    return fitting(f"No verdict, because {reason}")
+        return f"there is no proof that {title[0].lower()}{title[1:]}"
+    names = [check.name for check in verdict.checks] + [expectation.name for expectation in verdict.expect]
+    for name in names:
+        if as_id(name) == gap.id:
+            return f"{name.removeprefix(STEADY_STATE)} could not be judged"
+    for fault in verdict.faults:
+        if fault_claim_id(fault) == gap.id:
+            return wording.unconfirmed(fault)
+    return GAPS.get(gap.id, gap.text)
 
 
 def _settings(around: Circumstances, verdict: Verdict, plan: Plan) -> list[str]:

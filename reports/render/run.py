@@ -14,7 +14,7 @@ from reports.alerts.timeline import watched_in
 from reports.checkers.registry import checks, run_checks
 from reports.drill.account import Account
 from reports.first_violation import Violation, first_violation
-from reports.judge import Evidence, gather
+from reports.judge import Evidence, ending, gather
 from reports.named_results import with_named_results
 from reports.render import logs
 from reports.render.charts import Axis
@@ -37,10 +37,12 @@ class ReportedRun:
     def __init__(self, evidence: Evidence, verdict: Verdict) -> None:
         self.evidence = evidence
         self.plan = evidence.plan
+        _, stop_reason = ending(evidence.events, verdict.ended, verdict.stop_reason)
         self.verdict = replace(
             with_named_results(verdict, self.plan),
             checks=[self._with_times(check) for check in verdict.checks],
             claims=verdict.claims or decided(verdict, self.plan).claims,
+            stop_reason=stop_reason,
         )
 
     def _with_times(self, check: CheckResult) -> CheckResult:

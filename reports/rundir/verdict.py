@@ -395,6 +395,8 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     title: str = ""
     started: str = ""
     ended: str = "completed"
+    stop_reason: str = ""
+    """Why the run ended early; empty if it did not, and in verdicts that older releases stored."""
     canaries: CanarySummary | None = None
     alarms: list[AlarmRecord] = []
     damage: list[DamageEntry] = []

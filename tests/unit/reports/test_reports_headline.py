@@ -3,9 +3,16 @@
 import msgspec
 import pytest
 
+from blackstart.claims import Claim
 from reports import metrics, wording
+from reports.judge import gather, judge
+from reports.render.headline import headline as short_headline
+from reports.render.opening import headline_of
+from reports.render.run import ReportedRun
+from reports.run_claims import decided
 from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
 from tests.helpers.in_process.verdicts import verdict_on
+from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import operation
 
 SHOP = Plan(playbook="shop", extra={"targets": "shop.yaml", "availability_probes": ["edge"]})
@@ -98,3 +105,66 @@ def test_connections_that_timed_out_are_not_called_refused():
     verdict = Verdict(verdict="passed", load=metrics.summarise(operations, 0))
     assert wording.failures(verdict) == "2 were refused, 3 timed out, 1 got no clear answer"
     assert verdict.load.failed == 5
+
+
+# The report's short headline is made from typed results, whatever their sentences say.
+
+PLAN = Plan(playbook="day")
+
+
+def headline_with(gaps=(), **fields):
+    return short_headline(decided(Verdict(verdict="invalid", **fields), PLAN, gaps=gaps), PLAN, None)
+
+
+def journey(**counts):
+    why = "except for some writes, the rest is there (with reservations)"
+    return CheckResult(name="journey", result="ok", looked_at=9, why=why, counts={"not-listed": 0} | counts)
+
+
+@pytest.mark.parametrize(
+    ("check", "expected"),
+    [
+        (journey(), "All 9 acknowledged writes are there exactly once"),
+        (journey(**{"not-listed": 1}), "All 9 acknowledged writes are there"),
+        (journey(**{"after-the-backup": 2}), "The backup has every earlier write"),
+        (
+            CheckResult(name="durability", result="ok", looked_at=9, found=2, why="some (2), it seems"),
+            "2 acknowledged writes were lost within the allowed window",
+        ),
+    ],
+)
+def test_a_pass_is_told_by_its_counts(check, expected):
+    assert headline_with(checks=[check]) == f"{expected} without any fault"
+
+
+def test_a_list_in_a_proof_is_not_cut_at_its_first_comma():
+    probes = [
+        Expectation(name=f"steady state: {name} (after)", result="ok", expected="", measured="") for name in "abc"
+    ]
+    assert headline_with(expect=probes) == "Without any fault, the probes a, b and c held after the faults"
+
+
+@pytest.mark.parametrize(
+    ("fields", "reason"),
+    [
+        ({"gaps": [Claim("timeline", "untested", "line 3: torn")]}, "part of the timeline cannot be read"),
+        (
+            {"expect": [Expectation(name="writes resume", result="unknown", expected="", measured="", why="no data")]},
+            "writes resume could not be judged",
+        ),
+        (
+            {"faults": [FaultRecord(name="db: off", kind="crash", effect="not-confirmed", detail="it runs")]},
+            "the effect of the fault 'db: off' is not confirmed",
+        ),
+    ],
+)
+def test_a_gap_is_told_by_what_it_is_about(fields, reason):
+    assert headline_with(**fields) == f"No verdict, because {reason}"
+
+
+def test_a_stopped_run_gives_its_reason_also_if_an_earlier_release_stored_it(tmp_path):
+    evidence = gather(make_run(tmp_path, Shape(rate=60, ended="aborted")))
+    evidence.events[-1]["reason"] = "the disk is full"
+    verdict = msgspec.structs.replace(judge(evidence), why=[])
+    for stored in (verdict, msgspec.structs.replace(verdict, stop_reason="", claims=[])):
+        assert headline_of(ReportedRun(evidence, stored)) == "The run was aborted: the disk is full"

@@ -15,7 +15,15 @@ from typing import Final
 from chaos.engine.load_window import LoadWindow
 from chaos.engine.system import Clock, Line, Load
 from loadgen.stats import shortest_s
-from reports.harm.baseline import TIMES_USUAL, WHOLE_LOAD, Baselines, Request, Requests, Tally
+from reports.harm.baseline import (
+    TIMES_USUAL,
+    WHOLE_LOAD,
+    Baselines,
+    Request,
+    Requests,
+    Tally,
+    baselines_with_later_routes,
+)
 from reports.harm.recovery import Assessment, Recovery
 
 BASELINE_S: Final = 120.0
@@ -57,16 +65,6 @@ def _requests_of_all_routes(line: Line) -> Iterator[Request]:
         good -= times
 
 
-def baselines_with_later_routes(before: Requests, later: Requests) -> Baselines:
-    """The baselines from before the faults, and for a route that has succeeded only since, from those successes."""
-    requests = dict(before)
-    for route, sent in later.items():
-        successes = [request for request in sent if not request.error]
-        if successes and all(request.error for request in before.get(route, ())):
-            requests[route] = successes
-    return Baselines.of(requests)
-
-
 class RecoveryWatch:
     """Follows a running load from ``now_boot_s`` on, and says what is harmed and what has recovered.
 
@@ -94,7 +92,7 @@ class RecoveryWatch:
         self._overdue_after = _overdue_after(self.baselines, before)
         self._lines: dict[tuple[object, ...], Line] = {}
         """Those that were judged."""
-        self._recovery = Recovery(self.baselines, self.since, calm_s)
+        self._recovery = Recovery(self.baselines, self.since, calm_s, rare_routes_s=calm_s or math.inf)
         for route, sent in earlier.items():
             if sent and sent[-1].error:
                 self._recovery.expect(route)

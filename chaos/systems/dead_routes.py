@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Final
 
-from chaos.engine.load_recovery import baselines_with_later_routes
-from reports.harm.baseline import Request, between
+from reports.harm.baseline import Request, baselines_with_later_routes, between
 from reports.harm.history import request_of
 from reports.harm.limits import Limits, Severity, latest_requests
 from reports.rundir import Operation

@@ -184,6 +184,16 @@ class Baselines:
         return [WHOLE_LOAD] if self.whole.is_harm(total_of(tallies.values())) else []
 
 
+def baselines_with_later_routes(before: Requests, later: Requests) -> Baselines:
+    """The baselines from before the faults, and for a route that has succeeded only since, from those successes."""
+    requests = dict(before)
+    for route, sent in later.items():
+        successes = [request for request in sent if not request.error]
+        if successes and all(request.error for request in before.get(route, ())):
+            requests[route] = successes
+    return Baselines.of(requests)
+
+
 def are_stray(errors: Tally) -> bool:
     """Whether a route's failures without a fault are so few that it still counts as working."""
     return errors.failed < SUFFERERS_MIN or errors.failed <= STRAY_SHARE * errors.requests

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from reports.harm.baseline import Baseline, Request, percentile_s
+from reports.harm.baseline import SUFFERERS_MIN, Baseline, Request, percentile_s
 from reports.harm.course import SAMPLE
 from reports.metrics import SLOW_S
 
@@ -44,7 +44,8 @@ class Limits(NamedTuple):
         tally = baseline.tally(latest)
         if not tally.requests:
             return Severity.UNSEEN
-        if tally.failed > self.failing_share * tally.requests:
+        may_be_stray = tally.failed < min(SUFFERERS_MIN, tally.requests)
+        if tally.failed > self.failing_share * tally.requests and not may_be_stray:
             return Severity.FAILING
         if percentile_s(latest, 0.5) > self.slow_above_s(baseline.median_s):
             return Severity.OVERLOADED

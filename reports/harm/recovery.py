@@ -82,10 +82,14 @@ class Assessment:
 class Recovery:
     """Follows all routes of a load from ``since_s`` on, one second after the other.
 
-    Nothing is healthy before it has had ``calm_s`` seconds without harm.
+    Nothing is healthy before it has had ``calm_s`` seconds without harm. A route that was requested only once or twice
+    in the baseline, and has not been harmed, is awaited for ``rare_routes_s``: its name may have an id that never recurs.
     """
 
-    def __init__(self, baselines: Baselines, since_s: float, calm_s: float = 0.0) -> None:
+    def __init__(
+        self, baselines: Baselines, since_s: float, calm_s: float = 0.0, rare_routes_s: float = math.inf
+    ) -> None:
+        self._rare_routes_s = rare_routes_s
         self._baselines = baselines
         self._since_s = since_s
         self._calm_s = math.ceil(calm_s)
@@ -118,6 +122,7 @@ class Recovery:
     def assessment(self, now: int) -> Assessment:
         """That at the beginning of the second ``now``."""
         routes = {route: self._standing(course, now) for route, course in self._routes.items()}
+        routes = {route: standing for route, standing in routes.items() if not self._is_given_up(route, standing, now)}
         load = self._standing(self._whole, now)
         if load.state is State.HEALTHY and self._has_fallen_silent(now):
             load = load._replace(state=State.UNKNOWN)
@@ -126,6 +131,11 @@ class Recovery:
     def _standing(self, course: Course, now: int) -> Standing:
         began_s = None if course.harm_began is None else self._since_s + course.harm_began
         return Standing(course.state_at(now), began_s, self._since_s + course.calm_since)
+
+    def _is_given_up(self, route: str, standing: Standing, now: int) -> bool:
+        is_rare = self._baselines.routes[route].successes < SUFFERERS_MIN
+        silent_s = now - (self._routes[route].last_requested or 0)
+        return is_rare and standing.state is State.UNKNOWN and silent_s > self._rare_routes_s
 
     def _has_fallen_silent(self, now: int) -> bool:
         silent_s = now - 1 - (self._whole.last_requested or 0)

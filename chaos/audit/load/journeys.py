@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -20,10 +20,13 @@ from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
 from loadgen.journey import file
+from loadgen.journey.final_reads import Sightings
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
 from loadgen.journey.session import ONE_SESSION
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
+from loadgen.journey.verification import Verification
+from loadgen.journey.visitor import ValueLog
 from loadgen.recorder import Orders
 from loadgen.workloads.journey import Written
 from reports.rundir.clock import boot_s
@@ -164,6 +167,18 @@ class Trials:
     def lost(self) -> int:
         """How many of those writes cannot be found any more. Raises :class:`Failed`."""
         return len(self._missing())
+
+    def lost_despite_errors(self, patience_s: float) -> int:
+        """How many of them are missing or stay refused, while new writes can be read."""
+        writes = [written for _, written in self._written]
+        sightings = self.sightings_of(writes, patience_s, self._sandbox.say)
+        return sum(sightings[written.value] is False for written in writes)
+
+    def sightings_of(self, writes: Sequence[Written], patience_s: float, say: Callable[[str], None]) -> Sightings:
+        """Read writes as at the end of a game day."""
+        by_source = {trial.terms.source: trial for trial in self.journeys}
+        verification = Verification(lambda source, log: by_source[source].new_visitor(log), 0.0, patience_s, say)
+        return verification.sightings_of(writes, ValueLog(None))
 
     def _missing(self) -> list[tuple[Trial, Written]]:
         return [(trial, written) for trial, written in self._written if not trial.visitor.read(written)]

@@ -23,6 +23,7 @@ SLOWING = "slowing"
 """The action that slows a disk before a power cut. That cut ends it before it can be confirmed."""
 BRIEF_S, BEFORE_S, AFTER_S, BASELINE_S = 3.0, 2.5, 3.0, 6.0
 DELAY_S = 0.3
+REFILLING_S, REFILL_EVERY_S = 12.0, 0.02
 STOP_S, TIER_S = 11.0, 7.0
 """In ``restart-all``, callers stop first, lest they die by themselves. They start first too, but only after the time
 that Docker gives the others to stop."""
@@ -225,6 +226,8 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
     if experiment.caller:
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
+    if _fills_many_times(experiment, layout):
+        action |= {"for": REFILLING_S, "with": {"every": REFILL_EVERY_S}}
     if experiment.fault == "power-off" and layout.traffic.journeys and not experiment.uses_client(layout):
         # Journeys write too seldom for chance to put a write between two syncs of a store.
         action["when"] = {"event": "acknowledgement", "within": BRIEF_S, "otherwise": "inject"}
@@ -239,6 +242,17 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
     if experiment.restarts:
         method.append(_action("restart", "restart", "victim") | {"at": action["for"] + BRIEF_S, "for": 1.0})
     return targets, method
+
+
+def _fills_many_times(experiment: Experiment, layout: Layout) -> bool:
+    """An application may check for room at the beginning of a request, and ignore a write that fails later in it.
+
+    The experiment with a restart has a disk that stays full.
+    """
+    disk = experiment.disk(layout)
+    if experiment.fault != "disk-full" or experiment.restarts or disk is None or layout.store_of(experiment.service):
+        return False
+    return (experiment.service, disk.path) in layout.journeys_data
 
 
 def _action(name: str, fault: str, targets: str) -> Document:

@@ -156,11 +156,13 @@ class Recreation:
         try:
             lost = self._lost_writes()
         except Failed as error:
-            if not self._stored.vanished:  # which would explain it: the journey's user has gone too
-                self._stored.doubts["recreate"] = self._sandbox.project.redact(
-                    f"the journey cannot read afterwards: {error}"
-                )
-            return
+            if self._stored.vanished:  # which explains it: the journey's user has gone too
+                return
+            lost = self._trials.lost_despite_errors(READING_S)
+            if not lost:
+                why = f"the journey cannot read afterwards: {error}"
+                self._stored.doubts["recreate"] = self._sandbox.project.redact(why)
+                return
         if not lost:
             self._stored.kept.append("the journeys")
             # What the user has named is safe, so another database may be one that is made again at each start.
@@ -213,7 +215,7 @@ class Recreation:
             if lost := [file for file in uploads if file.path not in left]:
                 files = counted(len(lost), "file that came", "files that came")
                 self._stored.vanished[name] = (
-                    f"{files} with the journeys' writes to {lost[0].place}, a volume without a name"
+                    f"{files} with the journeys' writes lay in {lost[0].place}, a volume without a name"
                 )
 
     def _doubt_files(self, changed: dict[str, list[File]]) -> None:

@@ -23,8 +23,7 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunRecords
 from chaos.systems.troubles import Cause, Trouble
 from loadgen.journey.site import Failed
-from loadgen.journey.verification import Verification, write_some
-from loadgen.journey.visitor import ValueLog
+from loadgen.journey.verification import write_some
 from loadgen.workloads.journey import Written
 from reports.phrases import counted, shortened
 from reports.rundir import CheckResult
@@ -191,11 +190,7 @@ class Rehearsal(ABC):
     def _require_shown(self, trials: Trials, writes: Sequence[Written]) -> None:
         """Raises :class:`Refuted` unless a read shows each write, and no cache could have."""
         self._restarts.empty_caches()
-        by_source = {trial.terms.source: trial for trial in trials.journeys}
-        verification = Verification(
-            lambda source, value_log: by_source[source].new_visitor(value_log), 0.0, PATIENCE_S, self._note
-        )
-        sightings = verification.sightings_of(writes, ValueLog(None))
+        sightings = trials.sightings_of(writes, PATIENCE_S, self._note)
         if missing := [written for written in writes if not sightings[written.value]]:
             fate = "are missing" if False in sightings.values() else "cannot be read"
             requests = shortened(sorted({written.terms.request for written in missing}))

@@ -120,7 +120,7 @@ def with_a_migration(**environment):
 
 SECOND = ("RELEASE = 1", "RELEASE = 2")
 WITH_A_DEFAULT = ("TEXT NOT NULL", "TEXT NOT NULL DEFAULT 'EUR'")
-UPGRADE = ("--journey=orders.yaml", "--from=HEAD", "--only=upgrade")
+UPGRADE = ("--journey=orders.yaml", "--from=HEAD", "--only=upgrade", "--recovery=10s")
 
 
 def test_the_old_release_cannot_write_without_a_default_in_the_database(project):

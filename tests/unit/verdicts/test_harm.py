@@ -153,6 +153,22 @@ def test_recovery_takes_as_long_a_calm_as_is_asked_for():
     assert states == [State.HARMED] * 34 + [State.HEALTHY] * 6
 
 
+@pytest.mark.parametrize(("usual_requests", "state"), [(1, State.HEALTHY), (3, State.UNKNOWN)])
+def test_only_a_route_that_may_never_recur_is_given_up(usual_requests, state):
+    requests = {"/": route(), "/item/17": [Request(1, *OK)] * usual_requests}
+    recovery = Recovery(baselines_of(requests), FAULT_S, rare_routes_s=30)
+    recovery.add(0, {"/item/17": [Request(FAULT_S, *ERROR)]})
+    for second in range(1, 31):
+        recovery.add(second, {"/": [Request(FAULT_S + second, *OK)]})
+    assert (recovery.assessment(30).state, recovery.assessment(31).state) == (State.UNKNOWN, state)
+
+
+def test_two_failures_are_within_any_limit_unless_nothing_succeeds():
+    failed, good = Request(0, *ERROR), Request(0, *OK)
+    assert Limits(0.1).severity(Baselines().whole, [failed, good, failed]) is Severity.MILD
+    assert Limits(0.1).severity(Baselines().whole, [failed, failed]) is Severity.FAILING
+
+
 def test_services_and_workers_count_beside_the_routes():
     routes = assessed({"/": route(until(22, ERROR))})
     returned = standing_of([(0, True), (19, False), (26, True), (27, True)])

@@ -83,7 +83,8 @@ class Recovery:
     """Follows all routes of a load from ``since_s`` on, one second after the other.
 
     Nothing is healthy before it has had ``calm_s`` seconds without harm. A route that was requested only once or twice
-    in the baseline, and has not been harmed, is awaited for ``rare_routes_s``: its name may have an id that never recurs.
+    in the baseline, and has not been harmed, is awaited for ``rare_routes_s``. Its name may have an id that
+    never recurs.
     """
 
     def __init__(

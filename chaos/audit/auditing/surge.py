@@ -53,7 +53,7 @@ def play(runner: Runner) -> Result:
     measured = capacity.measure(sandbox, layout.traffic)
     plan, seen, ending = _overload(runner, measured)
     setting = _in_words(measured, plan)
-    diagnosis = excuses.diagnose_surge(ending.symptoms(), seen.host, layout.reached())
+    diagnosis = excuses.diagnose_surge(ending, seen.host, layout.reached())
     if diagnosis.has_recovered:
         recovery_s = ending.recovery_s()
         excused = [record for symptom, ruling in diagnosis.passing for record in ruling.record(symptom.clause)]

@@ -10,7 +10,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.judging.ending import Sign, Symptom
+from chaos.audit.judging.ending import Ending, Sign, Symptom
 from chaos.audit.judging.errors import is_refusal
 from chaos.audit.judging.observation import Host, Observation
 from chaos.audit.judging.routes import Waiting
@@ -19,6 +19,7 @@ from chaos.audit.model.layout import Store
 from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.effects import LIMITS
 from reports.harm.baseline import Tally
+from reports.harm.course import State
 
 QUIET_MACHINE = "run it again on a quiet machine"
 
@@ -95,11 +96,13 @@ def ruling_on_symptom(symptom: Symptom, host: Host, reached: Collection[str]) ->
     return COUNTS
 
 
-def diagnose_surge(symptoms: Sequence[Symptom], host: Host, reached: Collection[str]) -> Diagnosis:
-    """Other work that takes the processors lowers what a copy sustains, so it may never work a surge off."""
-    diagnosis = diagnose(symptoms, host, reached)
+def diagnose_surge(ending: Ending, host: Host, reached: Collection[str]) -> Diagnosis:
+    """Other work that takes the processors lowers what a copy sustains, so it may never work a surge off. That does
+    not explain a route that stays dead while most others are healthy."""
+    diagnosis = diagnose(ending.symptoms(), host, reached)
     of_routes = [symptom for symptom in diagnosis.counting if symptom.trouble is None]
-    if of_routes and host.busy_at_the_end and host.crowded:
+    is_widespread = 2 * len(ending.assessment.routes_in(State.HEALTHY)) <= len(ending.assessment.routes)
+    if of_routes and is_widespread and host.busy_at_the_end and host.crowded:
         return Diagnosis((), (of_routes[0], BUSY_HOST), diagnosis.passing)
     return diagnosis
 

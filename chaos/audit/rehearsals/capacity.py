@@ -32,6 +32,16 @@ class Capacity(NamedTuple):
     """The share of a processor to which each container of some services is limited."""
 
 
+class Step(NamedTuple):
+    """What some users have achieved who request the URLs in turn without a pause."""
+
+    rate: float
+    """While all of them were still at it. A slow route makes the last one end long after the others."""
+    requests: int
+    error: str
+    """Empty if there were none, or only stray ones."""
+
+
 def measure(sandbox: Sandbox, traffic: Traffic) -> Capacity:
     """Raises :class:`Deviation`. Leaves the quotas in force."""
     quotas: dict[str, float] = {}
@@ -56,9 +66,7 @@ def _saturation(sandbox: Sandbox, traffic: Traffic) -> float:
     best = 0.0
     for users in USERS:
         sandbox.sleep(0)
-        began = boot_s()
-        latencies, error = _closed_loop(sandbox, traffic, users)
-        rate = len(latencies) / (boot_s() - began)
+        rate, _, error = _closed_loop(sandbox, traffic, users)
         if error and users == 1:
             raise Deviation(f"even one user gets errors ({error})")
         if error or rate < GAIN_MIN * best:
@@ -69,25 +77,25 @@ def _saturation(sandbox: Sandbox, traffic: Traffic) -> float:
     return best
 
 
-def _closed_loop(sandbox: Sandbox, traffic: Traffic, users: int) -> tuple[list[float], str]:
-    """The latencies of some users who request the URLs in turn without a pause; and an error, unless they are stray."""
+def _closed_loop(sandbox: Sandbox, traffic: Traffic, users: int) -> Step:
     orders = orders_for(sandbox, traffic)
-    wanted, deadline = itertools.cycle(traffic.urls), boot_s() + STEP_S
-    latencies: list[float] = []
+    wanted, began_s = itertools.cycle(traffic.urls), boot_s()
+    ended_s: list[float] = []
     errors: list[str] = []
 
     def is_failing() -> bool:
-        return not are_stray(Tally(len(latencies), len(errors)))
+        return not are_stray(Tally(len(ended_s), len(errors)))
 
-    def user(_: int) -> None:
-        while not is_failing() and (boot_s() < deadline or len(latencies) < 2 * len(traffic.urls)):
-            began = boot_s()
+    def user(_: int) -> float:
+        while not is_failing() and (boot_s() < began_s + STEP_S or len(ended_s) < 2 * len(traffic.urls)):
             if error := sandbox.transport.error_at(next(wanted), orders):
                 errors.append(error)
-            latencies.append(boot_s() - began)
+            ended_s.append(boot_s())
+        return boot_s()
 
-    list(timekeeping.at_once(user, range(users), users))
-    return latencies, errors[0] if is_failing() else ""
+    first_done_s = min(timekeeping.at_once(user, range(users), users))
+    rate = sum(at_s <= first_done_s for at_s in ended_s) / (first_done_s - began_s)
+    return Step(rate, len(ended_s), errors[0] if is_failing() else "")
 
 
 def _busiest(sandbox: Sandbox, traffic: Traffic) -> tuple[str, float]:
@@ -96,7 +104,7 @@ def _busiest(sandbox: Sandbox, traffic: Traffic) -> tuple[str, float]:
     Only that one is limited: a quota that suits an idle service would starve its health checks.
     """
     before = sandbox.processor_seconds()
-    latencies, _ = _closed_loop(sandbox, traffic, 2)
+    requests = _closed_loop(sandbox, traffic, 2).requests
     used = {name: seconds - before.get(name, 0.0) for name, seconds in sandbox.processor_seconds().items()}
     name = max(used, key=used.__getitem__)
-    return name, used[name] / len(latencies)
+    return name, used[name] / requests

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -34,6 +34,7 @@ WRITES = 2
 PATIENCE_S = 15.0
 """For requests that fail although their services have started, as each connection of a pool may have to once."""
 LOG_LINES = 6
+TRIALS_MAX = 4
 
 
 class Setting(NamedTuple):
@@ -165,8 +166,15 @@ class Rehearsal(ABC):
 
     def _set_up_journeys(self) -> Trials:
         """Raises :class:`Deviation`."""
-        trials = Trials(self._sandbox, self._traffic, self._timeout_s)
         await_load(self._sandbox, replace(self._traffic, urls=()))
+        # Where a login ends the user's other sessions, the running load may interrupt a trial.
+        for _ in range(TRIALS_MAX - 1):
+            with suppress(Deviation):
+                return self._proven_journeys()
+        return self._proven_journeys()
+
+    def _proven_journeys(self) -> Trials:
+        trials = Trials(self._sandbox, self._traffic, self._timeout_s)
         trials.proven(self._traffic, [])
         return trials
 

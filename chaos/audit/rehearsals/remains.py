@@ -58,7 +58,7 @@ def remains_of(project: Project, keep: Sequence[str]) -> Remains:
     for written, path in zip(keep, kept, strict=True):
         if not any(path.is_relative_to(source) or Path(source).is_relative_to(path) for source in writable):
             raise InputError(f"keep: {written} is in no bind mount", hint="Write it as in the Compose file: ./config.")
-    repository = _repository_of(directory)
+    repository = _repository_of(directory) if writable else None
     whole, reduced = [], {}
     for source, is_writable in writable.items():
         if not _has_content(source):

@@ -31,6 +31,7 @@ def baselines_for(usual: Requests, seen: Observation, *, judges_latency: bool) -
         before = _before_the_fault(seen, route)
         if has_failed_before(seen, route, of_discovery):
             before = [request for request in before if not request.error]
+        before += _under_way(seen, route)
         requests[route] = [*(one._replace(sent_s=one.sent_s - EARLIER_S) for one in of_discovery), *before]
     baselines = Baselines.of(requests)
     if judges_latency:
@@ -41,6 +42,17 @@ def baselines_for(usual: Requests, seen: Observation, *, judges_latency: bool) -
 
 def _before_the_fault(seen: Observation, route: str) -> list[Request]:
     return [request for request in seen.requests.get(route, ()) if request.ended_s < seen.injected_s - STUCK_S]
+
+
+def _under_way(seen: Observation, route: str) -> list[Request]:
+    """The successes just before the fault was reported, with the time that they had taken before it can have struck.
+
+    A route that has become slow has no others.
+    """
+    safe_s = seen.injected_s - STUCK_S
+    successes = [request for request in seen.requests.get(route, ()) if not request.error]
+    under_way = [request for request in successes if request.sent_s < safe_s <= request.ended_s < seen.injected_s]
+    return [request._replace(took_s=safe_s - request.sent_s) for request in under_way]
 
 
 def has_failed_before(seen: Observation, route: str, usual: Collection[Request]) -> bool:

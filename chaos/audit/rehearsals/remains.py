@@ -45,7 +45,7 @@ class Remains(NamedTuple):
     def _named(self, source: str) -> str:
         if not Path(source).is_relative_to(self.directory):
             return source
-        return os.path.join(".", os.path.relpath(source, self.directory))
+        return "./" + "/".join(Path(source).relative_to(self.directory).parts)
 
 
 def remains_of(project: Project, keep: Sequence[str]) -> Remains:
@@ -72,11 +72,11 @@ def remains_of(project: Project, keep: Sequence[str]) -> Remains:
 
 
 def _sources_of(project: Project) -> Iterator[tuple[str, bool]]:
-    """The source of each bind mount, with whether any container can write to it."""
+    """The source of each bind mount, with whether any container can write to it, if only through an outer mount."""
     binds = [mount for service in project.services.values() for mount in service["volumes"] if mount["type"] == "bind"]
     writable = {mount["source"] for mount in binds if not mount.get("read_only")}
     for mount in binds:
-        yield mount["source"], mount["source"] in writable
+        yield mount["source"], any(map(Path(mount["source"]).is_relative_to, writable))
 
 
 def _has_content(source: str) -> bool:
@@ -93,9 +93,17 @@ def _surviving_paths(source: Path, repository: Path | None, *, is_writable: bool
     tracked = _git(repository, "ls-files", "-z", "--recurse-submodules", "--", str(source))
     if not tracked:
         return []
-    if source.is_file() or not _git(repository, "ls-files", "-z", "--others", "--directory", "--", str(source)):
+    if source.is_file():
         return None
-    return [os.path.relpath(repository / path, source) for path in tracked]
+    paths = [os.path.relpath(repository / path, source) for path in tracked]
+    return paths if _has_other_entries(source, paths) else None
+
+
+def _has_other_entries(source: Path, paths: Sequence[str]) -> bool:
+    """Whether a directory has more than some paths. Git's own list of such files leaves out those of submodules."""
+    folders = {source / folder for path in paths for folder in Path(path).parents}
+    known = folders | {source / path for path in paths}
+    return any(entry not in known and entry.name != ".git" for folder in folders for entry in folder.glob("*"))
 
 
 def _repository_of(directory: Path) -> Path | None:

@@ -26,8 +26,6 @@ from loadgen.fleet import Driver, on_this_host
 
 FaultCheck = Callable[[str, Spec], object]
 """Raises if a fault of some kind cannot be injected."""
-Launch = Callable[[Sequence[str], Path, Mapping[str, str]], Driver]
-"""As :meth:`Access.launch`."""
 
 
 class Access:

@@ -27,9 +27,8 @@ from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
-from chaos.systems.access import REAL, Launch
 from chaos.systems.file import OwnLoad
-from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad
+from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad, Launch
 from loadgen.journey import driver, file
 from loadgen.journey.driver import Proved, Secrets
 from loadgen.journey.file import JourneyFile
@@ -105,11 +104,11 @@ class JourneyLoad(CustomLoad):
         prepared: Prepared,
         records: RunRecords,
         check: Callable[[], None],
-        restart_callers: Callable[[], None] | None = None,
-        launch: Launch = REAL.launch,
+        restart_callers: Callable[[], None] | None,
+        launch: Launch,
     ) -> None:
         """``check`` raises if the run is to stop. Only a private copy has ``restart_callers``."""
-        super().__init__(own, cluster, prepared, records, promises=None, launch=launch)
+        super().__init__(own, cluster, prepared, records, promises=None, password=None, launch=launch)
         self._files = read_journeys(own, self._beside)
         self._awaits_proof = declares_writes(own, self._beside)
         self._known = Secrets()

@@ -14,7 +14,7 @@ import shutil
 import sys
 import tempfile
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -38,7 +38,6 @@ from chaos.machines.state_dir import write_private
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.playbook.questions import ADDRESS
-from chaos.systems.access import REAL, Launch
 from chaos.systems.file import OwnLoad
 from chaos.systems.surges import curve_of
 from loadgen import urls
@@ -67,6 +66,9 @@ USERS_MAX = 500
 """Each user takes two threads of one process."""
 NOTHING_READ = {"keys": 0, "answered": 0}
 DETAILS = ("boot", "by_op", "latency", "routes", "statuses")
+
+Launch = Callable[[Sequence[str], Path, Mapping[str, str]], Driver]
+"""As :meth:`chaos.systems.access.Access.launch`."""
 """The fields of the statistics that stay out of the timeline."""
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
@@ -142,8 +144,8 @@ class CustomLoad:
         prepared: Prepared,
         records: RunRecords,
         promises: Promises | None,
-        password: str | None = None,
-        launch: Launch = REAL.launch,
+        password: str | None,
+        launch: Launch,
     ) -> None:
         self._launch_here = launch
         self.started = False

@@ -21,4 +21,6 @@ def test_each_excuse_has_a_test_of_the_nearest_case_that_it_must_not_cover():
 
 def test_each_excuse_records_what_it_lets_through():
     recorded = found_in(r"Excuse\.([A-Z_]+)\.of\(", "blackstart", "chaos", "cluster", "reports")
+    # An audit's ruling records its excuse.
+    recorded |= found_in(r"Ruling\(Effect\.[A-Z_]+, Excuse\.([A-Z_]+)", "chaos")
     assert recorded == {excuse.name for excuse in Excuse}

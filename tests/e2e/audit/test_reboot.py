@@ -52,12 +52,12 @@ def test_a_container_stays_down_without_a_file_that_it_mounts(sleeper, lost):
     with private_copy(sleeper, (), print, StopRequest()) as copy:
         start(copy)
         (container,) = copy.containers()["web"]
-        copy.api.restart(container, timeout=0)
+        copy.api.restart(container.id, timeout=0)
         file = Path(boot_mark(copy.id)) if lost == "boot mark" else sleeper.directory / "settings"
         file.unlink()
         with pytest.raises(docker.errors.APIError, match=file.name):
-            copy.api.restart(container, timeout=0)
-        assert not copy.api.inspect_container(container)["State"]["Running"]
+            copy.api.restart(container.id, timeout=0)
+        assert not copy.api.inspect_container(container.id)["State"]["Running"]
         assert not file.exists()
 
 

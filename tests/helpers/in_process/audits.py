@@ -6,12 +6,22 @@ from types import SimpleNamespace
 
 from chaos.audit.auditing.auditor import Auditor
 from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.copy.container import RUNNING, Container
+from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.discovery.description import describe
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Host, Observation, Services
 from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.series import Experiment
+from chaos.engine.stop import StopRequest
+from chaos.systems.troubles import Cause, Trouble
 from reports.audit.result import Audit
 from reports.harm.baseline import Request
+
+
+def baseline_of(*routes, took_s=0.01):
+    """Six seconds in which each route is requested five times a second, and always works."""
+    return {route: [Request(fifths / 5, took_s, None) for fifths in range(30)] for route in routes}
+
 
 LAYOUT = Layout(
     {
@@ -21,7 +31,7 @@ LAYOUT = Layout(
     },
     Traffic({8080: ("client", 80)}, ("http://localhost:8080/",)),
     {("client", "db"): 5.0, ("client", "redis"): 5.0},
-    {"GET /": 0.01},
+    baseline_of("GET /"),
 )
 OK, ERROR, HANG, SLOW = (0.01, None), (0.01, "HTTP 500"), (10.0, "no answer"), (2.0, None)
 PAUSE, CRASH, CUT_POWER = (
@@ -29,6 +39,35 @@ PAUSE, CRASH, CUT_POWER = (
     Experiment("crash", "db"),
     Experiment("power-off", "db", writes=True),
 )
+DEAD, UNHEALTHY = Trouble(Cause.NOT_RUNNING, "it is not running"), Trouble(Cause.CHECK_FAILS, "unhealthy")
+SLOW_CHECK = Trouble(Cause.CHECK_TIMES_OUT, "its last health check took more than 1 s")
+QUIET, CROWDED = Host(), Host(crowded=True)
+BUSY, BUSY_EARLIER = Host(busy_at_the_end=True, busy_while_recovering=True), Host(busy_while_recovering=True)
+
+
+def down(**troubles):
+    return Services(down=troubles)
+
+
+def back_at(at_s, **troubles):
+    """db is healthy again at a time of the run. If ``seen`` has ended by then, it was down when its time was up."""
+    if at_s <= 72:
+        return Services(changes={"db": [(0, False), (at_s, True)]}, down=troubles)
+    return Services(down={"db": UNHEALTHY} | troubles, returned_s={"db": at_s})
+
+
+def container(service, status=RUNNING, **settings):
+    return Container(id=service, service=service, status=status, **settings)
+
+
+def sandbox_with(*containers, project=None, **methods):
+    """A private copy that has the interface's own methods, and of the abstract ones only ``methods``."""
+    by_service = {one.service: [one] for one in containers}
+    unwritten = dict.fromkeys(Sandbox.__abstractmethods__)
+    kind = type("PartialSandbox", (Sandbox,), unwritten)
+    sandbox = kind("bs0", project or SimpleNamespace(redact=str), lambda text: None, StopRequest())
+    vars(sandbox).update({"containers": lambda: by_service} | methods)
+    return sandbox
 
 
 def seen(during=OK, after=OK, first=None, **more):

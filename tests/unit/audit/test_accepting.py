@@ -7,11 +7,11 @@ import pytest
 
 from chaos.audit.planning.series import Experiment
 from chaos.commands.compose.audit import LABEL
-from tests.helpers.in_process.audits import CRASH, HANG, PAUSE, audit_of_series, seen
+from tests.helpers.in_process.audits import CRASH, DEAD, HANG, PAUSE, audit_of_series, down, seen
 
 CUT, POWER_OFF = Experiment("cut", "db", "client"), Experiment("power-off", "db")
 RESTART_ALL = Experiment("restart-all")
-DOWN = {"db": "it is not running"}
+DOWN = down(db=DEAD)
 
 
 def audit(evidence, accepted=()):
@@ -26,7 +26,7 @@ def labels_of(result):
 
 @pytest.mark.parametrize(
     ("known", "new", "symptom"),
-    [(CUT, PAUSE, {"during": HANG}), (CRASH, POWER_OFF, {"down": DOWN}), (CRASH, RESTART_ALL, {"down": DOWN})],
+    [(CUT, PAUSE, {"during": HANG}), (CRASH, POWER_OFF, {"services": DOWN}), (CRASH, RESTART_ALL, {"services": DOWN})],
     ids=["another caller", "another fault", "all services"],
 )
 def test_the_suggested_labels_accept_what_was_seen_and_nothing_else(known, new, symptom):

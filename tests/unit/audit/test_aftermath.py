@@ -6,9 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from blackstart._shared.timekeeping import kept_by
 from chaos.audit.data import aftermath
-from chaos.audit.judging.observation import Observation
-from tests.helpers.in_process.audits import CRASH, ERROR, LAYOUT, audited, seen
+from chaos.audit.judging.observation import Services
+from tests.helpers.in_process.audits import CRASH, DEAD, ERROR, LAYOUT, audited, container, sandbox_with, seen
+from tests.helpers.in_process.clock import Clock
 
 LINK = ("client", "redis")
 OTHER = ("other", "redis")
@@ -19,24 +21,24 @@ def watched(monkeypatch, works_at, status="running", answers_at=0, look_s=1, oth
 
     Its queue answers from second ``answers_at`` on. With ``other_works_at``, there is a second worker.
     """
-    clock, gave_up = SimpleNamespace(now=0.0), []
+    clock, gave_up = Clock(), []
     schedules = {LINK: works_at}
     if other_works_at:
         schedules[OTHER] = other_works_at
 
     def working(links):
-        clock.now += look_s
-        workers.unobservable = {"redis": "NOPERM"} if clock.now < answers_at else {}
-        return {link for link in links if schedules[link](clock.now)}
+        clock.sleep(look_s)
+        workers.unobservable = {"redis": "NOPERM"} if clock.now_s < answers_at else {}
+        return {link for link in links if schedules[link](clock.now_s)}
 
     workers = SimpleNamespace(working=working, unobservable={})
-    monkeypatch.setattr(aftermath, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(aftermath, "Workers", lambda *_: workers)
-    sandbox = SimpleNamespace(containers=lambda: {"client": [{"Id": "1", "State": {"Status": status}}]})
     layout = replace(LAYOUT, consumers=set(schedules))
-    watch = aftermath.Aftermath(sandbox, layout, recovery_s, lambda: gave_up.append(clock.now))
-    watch.begin(100)
-    watch.add_to(evidence := Observation())
+    with kept_by(clock):
+        sandbox = sandbox_with(container("client", status))
+        watch = aftermath.Aftermath(sandbox, layout, recovery_s, lambda: gave_up.append(clock.now_s))
+        watch.begin(100)
+        watch.add_to(evidence := Services())
     return evidence, gave_up
 
 
@@ -47,13 +49,13 @@ def watched(monkeypatch, works_at, status="running", answers_at=0, look_s=1, oth
 )
 def test_a_worker_has_recovered_when_it_began_to_work_for_good(monkeypatch, works_at, recovered_s):
     evidence, _ = watched(monkeypatch, works_at)
-    assert (evidence.down, evidence.healthy_s) == ({}, 100 + recovered_s)
+    assert (evidence.down, evidence.working_since_s) == ({}, {LINK: 100 + recovered_s})
 
 
 @pytest.mark.parametrize("seconds", [(), (3, 4)], ids=["never", "only to greet its peers"])
 def test_a_worker_that_runs_without_taking_jobs_is_down(monkeypatch, seconds):
     evidence, _ = watched(monkeypatch, seconds.__contains__)
-    assert "takes no jobs from redis" in evidence.down["client"]
+    assert "takes no jobs from redis" in evidence.down["client"].text
     assert evidence.watched_s >= 120
 
 
@@ -90,7 +92,7 @@ def test_a_worker_that_greets_a_late_queue_keeps_the_time_that_it_was_given(monk
 
 def test_a_queue_that_cannot_be_asked_proves_nothing(monkeypatch):
     evidence, _ = watched(monkeypatch, lambda _: False, answers_at=math.inf)
-    assert (evidence.down, "NOPERM" in evidence.trouble) == ({}, True)
+    assert (evidence.down, "NOPERM" in evidence.unobservable) == ({}, True)
 
 
 @pytest.mark.parametrize(("status", "is_final"), [("exited", True), ("restarting", False)])
@@ -102,7 +104,7 @@ def test_the_wait_ends_early_only_if_nothing_will_start_the_service(monkeypatch,
 def test_such_a_service_is_a_finding_without_a_replay_and_with_its_log():
     lines = ["  File x, in error_handler", "OperationalError: no db at 1", "OperationalError: no db at 2", "bye"]
     logs = {"client": "\n".join(lines)}
-    dead = seen(ERROR, ERROR, down={"client": "it is not running"}, is_final=True, logs=logs)
+    dead = seen(ERROR, ERROR, services=Services(down={"client": DEAD}, is_final=True), logs=logs)
     (finding,) = audited(CRASH, replace(dead, ended_s=15)).findings
     assert finding.what == "After db crashes, client has exited, and nothing starts it again."
     assert finding.log == "client | OperationalError: no db at 2\nclient | bye"

@@ -6,10 +6,14 @@ import pytest
 
 from blackstart._shared.credentials import redacted
 from chaos.actions import Planned
+from chaos.audit.copy.document import Copy
+from chaos.audit.copy.project import Project
+from chaos.audit.copy.release import Release
+from chaos.audit.rehearsals.rehearsal import Setting
 from chaos.audit.rehearsals.restore import Restore
 from chaos.playbook.passwords import masked
 from chaos.playbook.rehearsals import RestoreBackupAction
-from tests.helpers.in_process.audits import LAYOUT
+from tests.helpers.in_process.audits import LAYOUT, sandbox_with
 
 
 @pytest.mark.parametrize(
@@ -57,22 +61,21 @@ def test_a_command_without_a_password_is_shown_as_it_is(command):
     assert masked(command) == command
 
 
-def test_only_the_container_gets_the_passwords():
+def test_only_the_container_gets_the_passwords(tmp_path):
     step = {"service": "db", "run": "mysqldump -phunter2 shop | encrypt of-the-project"}
     action = RestoreBackupAction.model_validate(
         {"action": "restore-backup", "with": {"backup": [step], "restore": [step]}}
     )
     planned = action.complete(Planned._make([None] * len(Planned._fields)), [])
     commands, events = [], []
-    sandbox = SimpleNamespace(
+    sandbox = sandbox_with(
         project=SimpleNamespace(redact=lambda text: redacted(text, ["of-the-project"])),
-        run_shell=lambda service, command, *_: commands.append(command) or "hunter2 is refused",
-        running=dict,
-        containers=dict,
+        run_shell=lambda service, command, *_: commands.append(command) or (False, "hunter2 is refused"),
+        newer=Release.of(Copy(Project("shop", tmp_path, {"services": {}}), "bs0"), {}, tmp_path),
         stop_containers=list,
     )
-    restore = Restore(sandbox, LAYOUT, LAYOUT.traffic, 1.0, action.with_)
-    restore.join(lambda kind, **fields: events.append(fields), None)
+    restore = Restore(Setting(sandbox, LAYOUT, LAYOUT.traffic, 1.0, 1.0), action.with_)
+    restore.join(SimpleNamespace(emit=lambda kind, **fields: events.append(fields)), None)
     assert not restore._restore(action.with_.restore)
     assert commands == [step["run"]]
     assert events == [{"text": "in db: mysqldump -p*** shop | encrypt ***"}]

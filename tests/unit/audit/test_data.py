@@ -4,7 +4,6 @@ import os
 import sqlite3
 from contextlib import closing
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -13,7 +12,7 @@ from blackstart._shared.documents.variables import Variables
 from chaos import playbook
 from chaos.audit.auditing.auditor import CUTS_UNDER_JOURNEYS
 from chaos.audit.data.integrity import Unchecked, check
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Observation, Services, Stored
 from chaos.audit.model.layout import Service, Store, Volume
 from chaos.audit.model.stores import identify
 from chaos.audit.planning import playbooks, scaffold
@@ -24,7 +23,7 @@ from chaos.systems import file
 from reports.audit.render import publish
 from reports.audit.result import Writes
 from reports.rundir import CheckResult
-from tests.helpers.in_process.audits import CUT_POWER, ERROR, LAYOUT, audit_of, audited, seen
+from tests.helpers.in_process.audits import CUT_POWER, ERROR, LAYOUT, audit_of, audited, container, sandbox_with, seen
 
 VOLUMES = (Volume("/data", ("worker",), ("/data/app.db",)), Volume("/var/log", has_data=False))
 WITH_FILES = replace(
@@ -71,16 +70,21 @@ def test_a_power_cut_of_data_that_down_would_lose_brings_recreate_along():
 
 
 def test_a_damaged_database_and_vanished_data_are_findings_at_once(tmp_path):
-    (damaged,) = audited(POWER_OFF, seen(ERROR, corrupt={"/data/app.db": "malformed"}), layout=WITH_FILES).findings
+    (damaged,) = audited(
+        POWER_OFF, seen(ERROR, stored=Stored(corrupt={"/data/app.db": "malformed"})), layout=WITH_FILES
+    ).findings
     assert (damaged.id, "/data/app.db" in damaged.what) == ("corrupt:client", True)
-    result = audited(RECREATE, Observation(vanished={"db": "a value is gone"}))
+    result = audited(RECREATE, Observation(stored=Stored(vanished={"db": "a value is gone"})))
     assert result.repeat(result.findings[0]) == "blackstart audit --only=recreate"
     publish(result, tmp_path)
     assert "Timeline" not in (tmp_path / "report.html").read_text()
 
 
 def test_files_that_may_be_data_keep_the_audit_from_passing():
-    result = audited(RECREATE, Observation(services_checked=3, doubts={"ephemeral:client": "it writes /app/x.json"}))
+    result = audited(
+        RECREATE,
+        Observation(services=Services(checked=3), stored=Stored(doubts={"ephemeral:client": "it writes /app/x.json"})),
+    )
     assert (result.verdict, "[untested:ephemeral:client]" in result.headline) == ("invalid", True)
 
 
@@ -155,16 +159,15 @@ def test_only_a_database_that_was_intact_before_the_fault_is_damaged_by_it(monke
         damage["/data/app.db"] = "page 7 is never used"
         return Observation()
 
-    project = SimpleNamespace(redact=str)
-    sandbox = SimpleNamespace(sleep=id, api=None, project=project, containers=lambda: {"client": [{"Id": "c"}]})
+    sandbox = sandbox_with(container("client"), newer=None)
     runner = Runner(sandbox, tmp_path, 10)
     runner.layout = WITH_FILES
-    monkeypatch.setattr("chaos.audit.playing.runner.damage_in", lambda api, container, path: damage[path])
-    for name in ("why_locked", "LogFiles", "Workers"):
+    monkeypatch.setattr("chaos.audit.playing.runner.damage_in", lambda sandbox, container, path: damage[path])
+    for name in ("why_locked", "LogFiles"):
         monkeypatch.setattr(f"chaos.audit.playing.runner.{name}", lambda *_: None)
     monkeypatch.setattr(runner, "_databases_struck_by", lambda _: list(damage))
     monkeypatch.setattr(runner, "_play_game_day", cut_the_power)
-    observed = runner.play(POWER_OFF, 10)
+    observed = runner.play(POWER_OFF, 10).stored
     assert observed.corrupt == {"/data/app.db": "page 7 is never used"}
     assert "/data/odd.db fails the integrity check even before the fault" in observed.doubts["corrupt:client"]
 

@@ -11,6 +11,7 @@ from chaos.audit.docker import sockets
 from chaos.audit.load.browsing import PAGES_MAX, Browser
 from chaos.audit.load.choosing import Candidate, chosen, route_rate, write_rate
 from chaos.audit.load.reach import Use, links_used
+from loadgen.journey.transport import SOCKETS
 from loadgen.recorder import Orders
 
 SITE = "http://localhost:8080"
@@ -65,7 +66,7 @@ def server():
 @pytest.fixture
 def browser(server):
     nodes = [Node("web", "127.0.0.1", "", "web")]
-    return Browser(Orders(run="", nodes=nodes, ports={8080: f"web:{server.server_port}"}), ["web"])
+    return Browser(SOCKETS, Orders(run="", nodes=nodes, ports={8080: f"web:{server.server_port}"}), ["web"])
 
 
 @pytest.mark.parametrize("path", REDIRECTS)

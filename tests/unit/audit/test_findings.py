@@ -23,10 +23,28 @@ from reports.audit.result import Writes
 from reports.checkers.workloads.journey import FATES
 from reports.harm.baseline import Request
 from reports.rundir import CheckResult
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, OK, PAUSE, SLOW, audited, seen
+from tests.helpers.in_process.audits import (
+    BUSY,
+    BUSY_EARLIER,
+    CRASH,
+    CUT_POWER,
+    DEAD,
+    ERROR,
+    HANG,
+    LAYOUT,
+    OK,
+    PAUSE,
+    SLOW,
+    UNHEALTHY,
+    audited,
+    back_at,
+    baseline_of,
+    down,
+    seen,
+)
 
 NOT_CONNECTED = (10.0, "TimeoutError: timed out")
-BACK_LATE_ON_A_BUSY_HOST = seen(ERROR, ERROR, back_late={"db": 90}, busy_while_recovering=True)
+BACK_LATE_ON_A_BUSY_HOST = seen(ERROR, ERROR, services=back_at(90), host=BUSY_EARLIER)
 SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3 else OK)) for at in range(72)]})
 
 
@@ -44,10 +62,11 @@ SOME_TIME_OUT = replace(seen(), requests={"GET /": [Request(at, *(HANG if at % 3
         (Experiment("crash", "redis"), seen(SLOW), "slower", []),
         (CRASH, seen(ERROR, ERROR), "errors", ["recovery:db"]),
         (CRASH, seen(ERROR, SLOW), "errors", ["overload:db"]),
-        (CRASH, seen(ERROR, ERROR, down={"client": "it is not running"}), "errors", ["down:client:after:db"]),
-        (CRASH, seen(ERROR, ERROR, back_late={"db": 90}), "errors", ["down:db"]),
-        (CRASH, seen(ERROR, back_late={"db": 90}), "errors", []),
-        (CRASH, seen(down={"client": "unhealthy", "db": "unhealthy"}), "unaffected", ["down:db"]),
+        (CRASH, seen(ERROR, ERROR, services=down(client=DEAD)), "errors", ["down:client:after:db"]),
+        (CRASH, seen(ERROR, ERROR, services=back_at(90)), "errors", ["down:db"]),
+        (CRASH, seen(ERROR, ERROR, services=back_at(71)), "errors", ["down:db"]),
+        (CRASH, seen(ERROR, services=back_at(71)), "errors", []),
+        (CRASH, seen(services=down(client=UNHEALTHY, db=UNHEALTHY)), "unaffected", ["down:db"]),
     ],
 )
 def test_effects_and_suspects(experiment, evidence, effect, suspects):
@@ -71,31 +90,31 @@ UNCONFIRMED = seen(trouble="the fault is not-confirmed")
         (PAUSE, [seen(HANG), seen(), seen(HANG)], "failed"),
         (PAUSE, [seen(HANG), seen(), seen()], "invalid"),
         (PAUSE, [seen(HANG), *[UNCONFIRMED] * 6], "invalid"),
-        (CRASH, [replace(seen(ERROR, ERROR), ended_s=27), seen(ERROR, healthy_s=40)], "passed"),
+        (CRASH, [replace(seen(ERROR, ERROR), ended_s=27), seen(ERROR, services=back_at(40))], "passed"),
         (CRASH, [seen(ERROR, ERROR)], "failed"),
-        (CUT_POWER, [seen(down={"db": "refused"})], "failed"),
+        (CUT_POWER, [seen(services=down(db=UNHEALTHY))], "failed"),
         (CUT_POWER, [LOST], "failed"),
         (CUT_POWER, [KEPT], "passed"),
         (CUT_POWER._replace(service="redis"), [LOST], "passed"),
         # No data is never good news.
         (PAUSE, [UNCONFIRMED] * 3, "invalid"),
         (PAUSE, [seen(during=None)] * 3, "invalid"),
-        (PAUSE, [seen(after=None)] * 3, "invalid"),
-        (PAUSE, [seen(after=SLOW, busy_host=True)] * 3, "invalid"),
-        (CRASH, [replace(SOME_TIME_OUT, busy_host=True)] * 3, "invalid"),
+        (PAUSE, [seen(after=None)] * 2, "invalid"),
+        (PAUSE, [seen(after=SLOW, host=BUSY)] * 2, "invalid"),
+        (CRASH, [replace(SOME_TIME_OUT, host=BUSY)] * 2, "invalid"),
         (CRASH, [SOME_TIME_OUT], "failed"),
-        (CRASH, [seen(ERROR, HANG, busy_host=True)], "failed"),
-        (CRASH, [seen(ERROR, HANG, busy_host=True, answers_without_load=True)] * 3, "invalid"),
-        (CRASH, [seen(ERROR, NOT_CONNECTED, busy_host=True, answers_without_load=True)] * 3, "invalid"),
-        (CRASH, [seen(ERROR, ERROR, busy_host=True, answers_without_load=True)], "failed"),
+        (CRASH, [seen(ERROR, HANG, host=BUSY)], "failed"),
+        (CRASH, [seen(ERROR, HANG, host=BUSY, answers_without_load=True)] * 2, "invalid"),
+        (CRASH, [seen(ERROR, NOT_CONNECTED, host=BUSY, answers_without_load=True)] * 2, "invalid"),
+        (CRASH, [seen(ERROR, ERROR, host=BUSY, answers_without_load=True)], "failed"),
         (CUT_POWER, [seen()] * 3, "invalid"),
         # A slow return is the project's own only on a quiet host. One that never comes is so on any.
-        (CRASH, [seen(ERROR, ERROR, back_late={"db": 90})], "failed"),
-        (CRASH, [BACK_LATE_ON_A_BUSY_HOST] * 3, "invalid"),
+        (CRASH, [seen(ERROR, ERROR, services=back_at(90))], "failed"),
+        (CRASH, [BACK_LATE_ON_A_BUSY_HOST] * 2, "invalid"),
         (CRASH, [BACK_LATE_ON_A_BUSY_HOST, seen(ERROR)], "passed"),
-        (CRASH, [seen(ERROR, ERROR, busy_while_recovering=True)], "failed"),
-        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, down={"client": "unhealthy"})], "failed"),
-        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, down={"db": "refused"})] * 3, "invalid"),
+        (CRASH, [seen(ERROR, ERROR, host=BUSY_EARLIER)], "failed"),
+        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, services=back_at(90, client=UNHEALTHY))], "failed"),
+        (CRASH, [replace(BACK_LATE_ON_A_BUSY_HOST, services=back_at(71))] * 2, "invalid"),
     ],
 )
 def test_a_suspect_is_played_again(experiment, evidence, verdict):
@@ -126,7 +145,7 @@ def test_a_hang_does_not_hide_that_the_writes_were_not_checked(last, code):
 
 
 def test_a_hang_does_not_hide_a_late_return():
-    late = seen(HANG, ERROR, back_late={"db": 90}, busy_while_recovering=True)
+    late = seen(HANG, ERROR, services=back_at(90), host=BUSY_EARLIER)
     result = audited(PAUSE, late, late, accepted=["hang:db"])
     assert (result.exit_code, [gap.id for gap in result.untested if gap.blocks]) == (3, ["untested:down:db"])
 
@@ -202,7 +221,7 @@ def test_a_finding_quotes_no_line_that_the_service_always_prints():
 
 WITH_HEALTH = replace(
     LAYOUT,
-    usual_s={"GET /": 0.01, "GET /health": 0.01},
+    baseline=baseline_of("GET /", "GET /health"),
     links_of_route={"GET /": set(), "GET /health": {("client", "db"), ("client", "redis")}},
     health_routes={"GET /health"},
 )
@@ -220,10 +239,17 @@ def test_the_requests_for_a_health_check_cause_no_finding_on_other_routes():
     assert Analysis(Experiment("crash", "redis"), WITH_HEALTH, with_health(OK, ERROR), 10, 60).suspects == []
 
 
-def test_a_route_that_the_audits_own_writes_have_slowed_down_is_not_overloaded():
+@pytest.mark.parametrize("sent_s", [-3, -2.5])
+def test_a_route_that_the_audits_own_writes_have_slowed_down_is_not_overloaded(sent_s):
     evidence = seen(ERROR, SLOW)
-    evidence.requests["GET /"].insert(0, Request(-3, *SLOW))
+    evidence.requests["GET /"].insert(0, Request(sent_s, *SLOW))
     assert Analysis(CRASH, LAYOUT, evidence, 10, 60).suspects == []
+
+
+def test_a_request_that_the_fault_has_delayed_before_it_was_reported_is_not_usual():
+    evidence = seen(ERROR, (1.0, None))
+    evidence.requests["GET /"].insert(0, Request(-1.1, 1.0, None))
+    assert [suspect.id for suspect in Analysis(CRASH, LAYOUT, evidence, 10, 60).suspects] == ["overload:db"]
 
 
 def test_the_report_says_which_dependencies_the_load_has_used():

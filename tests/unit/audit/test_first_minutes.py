@@ -9,6 +9,7 @@ import pytest
 from msgspec import structs
 
 from blackstart.errors import Deviation, PlatformError
+from chaos.audit.auditing import whole
 from chaos.audit.discovery.survey import BaselineFails, Discovery
 from chaos.audit.docker import sockets
 from chaos.audit.judging.explanations import software_in
@@ -17,11 +18,11 @@ from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning import gaps
 from chaos.audit.planning.series import Experiment
-from chaos.commands.compose import playing
 from chaos.systems.journeys import JourneyLoad
+from loadgen.journey.transport import SOCKETS
 from loadgen.recorder import Orders
 from reports.audit.result import Audit
-from tests.helpers.in_process.audits import CRASH, HANG, LAYOUT, audited, seen
+from tests.helpers.in_process.audits import CRASH, HANG, LAYOUT, audited, container, sandbox_with, seen
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import scripted
 
@@ -57,7 +58,7 @@ def test_a_proof_has_as_long_as_a_trial_or_longer_and_its_failure_names_the_host
         raise OSError(f"nothing in {timeout_s:g} s")
 
     monkeypatch.setattr("loadgen.journey.site.exchange", exchange)
-    sandbox = SimpleNamespace(say=print, running=dict, project=SimpleNamespace(redact=str))
+    sandbox = sandbox_with(transport=SOCKETS)
     journey = "write: {post: /notes, text: '{value}'}\nread: {get: /notes}"
     traffic = Traffic(host="http://localhost:8080", journeys={"notes.yaml": journey})
     with pytest.raises(Deviation, match=f"at http://localhost:8080: .*nothing in {allowed_s} s"):
@@ -82,7 +83,7 @@ def test_an_abort_has_the_url_without_its_query_the_response_and_a_busy_machine(
     discovery.baseline = seen(HANG, HANG)
     with pytest.raises(BaselineFails) as raised:
         discovery._learn_from_baseline()
-    reason = playing._stop_for(raised.value, Audit(project="shop")).reason
+    reason = whole._stop_for(raised.value, Audit(project="shop")).reason
     assert "GET https://localhost:8080/ got: no answer" in reason
     assert reason.endswith(ending)
     assert reason in str(raised.value)
@@ -112,8 +113,8 @@ def test_routes_with_one_error_status_are_one_gap_unless_they_are_accepted():
     ],
 )
 def test_a_hang_names_the_setting_of_a_recognised_caller(image, command, variable, software):
-    path, *arguments = command.split()
-    assert software_in(image, {"Path": path, "Args": arguments, "Config": {"Env": [variable]}}) == software
+    client = container("client", argv=tuple(command.split()), variables=dict([variable.partition("=")[::2]]))
+    assert software_in(image, client) == software
     services = LAYOUT.services | {"client": Service(port=80, software=software), "db": Service(port=1)}
     layout = replace(LAYOUT, services=services)
     result = audited(Experiment("pause", "db"), seen(HANG), seen(HANG), layout=layout)

@@ -2,16 +2,17 @@
 
 from dataclasses import replace
 from itertools import cycle
-from types import SimpleNamespace
 
 import pytest
 
+from blackstart._shared.timekeeping import kept_by
 from chaos.audit.data import aftermath
 from chaos.audit.data.workers import Workers
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Services
 from chaos.audit.model.headcount import Headcount
 from loadgen.clients.base import Consumer
-from tests.helpers.in_process.audits import LAYOUT
+from tests.helpers.in_process.audits import LAYOUT, sandbox_with
+from tests.helpers.in_process.clock import Clock
 
 LINK = ("client", "redis")
 FIRST, SECOND, REPLICA = Consumer("a", 1, 1), Consumer("a", 2, 1), Consumer("b", 1, 1)
@@ -20,19 +21,19 @@ CLOSED = Consumer("a", 3, 1)
 
 def watched(monkeypatch, before, after):
     """The evidence about a worker with these looks before a fault, and with those in turn after it."""
-    clock, looks = SimpleNamespace(now=0.0), cycle(after)
+    clock, looks = Clock(), cycle(after)
 
     def look(*_):
-        clock.now += 1
+        clock.sleep(1)
         return {LINK: next(looks)}
 
-    monkeypatch.setattr(aftermath, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(Workers, "_look", look)
     monkeypatch.setattr(Workers, "_open_ports", lambda _: {("a", 1), ("a", 2), ("b", 1)})
     layout = replace(LAYOUT, consumers={LINK}, headcounts={LINK: Headcount.usual(2 * before)})
-    watch = aftermath.Aftermath(SimpleNamespace(containers=dict), layout, 20, lambda: None)
-    watch.begin(0)
-    watch.add_to(evidence := Observation())
+    with kept_by(clock):
+        watch = aftermath.Aftermath(sandbox_with(), layout, 20, lambda: None)
+        watch.begin(0)
+        watch.add_to(evidence := Services())
     return evidence
 
 
@@ -47,7 +48,7 @@ def watched(monkeypatch, before, after):
     ids=["replica", "replica that polls", "thread", "channels"],
 )
 def test_a_worker_with_a_dead_part_is_down(monkeypatch, before, after, missing):
-    assert missing in watched(monkeypatch, before, after).down["client"]
+    assert missing in watched(monkeypatch, before, after).down["client"].text
 
 
 @pytest.mark.parametrize(
@@ -62,9 +63,9 @@ def test_a_worker_with_a_dead_part_is_down(monkeypatch, before, after, missing):
 )
 def test_a_sound_worker_is_not_blamed(monkeypatch, before, after):
     evidence = watched(monkeypatch, before, after)
-    assert (evidence.down, evidence.doubts) == ({}, {})
+    assert (evidence.down, evidence.uncounted) == ({}, {})
 
 
 def test_threads_that_work_off_a_backlog_over_one_connection_are_a_gap(monkeypatch):
     evidence = watched(monkeypatch, [{FIRST, SECOND}], [{FIRST._replace(waiting=0)}])
-    assert (evidence.down, list(evidence.doubts)) == ({}, ["workers:redis"])
+    assert (evidence.down, list(evidence.uncounted)) == ({}, ["redis"])

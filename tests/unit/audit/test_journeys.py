@@ -7,10 +7,11 @@ import pytest
 from blackstart.workload import Completion
 from chaos.audit.auditing.auditor import CUTS_MAX
 from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.judging.observation import Exposure
 from chaos.audit.model.layout import Service, Store
 from chaos.audit.planning.playbooks import playbook
 from chaos.audit.planning.series import Experiment, series
-from chaos.audit.playing.evidence import count_writes
+from chaos.audit.playing.evidence import exposures_in
 from loadgen.clients.base import Persistence
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
@@ -19,7 +20,18 @@ from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, LAYOUT, audit_of, audit_of_series, audited, seen
+from tests.helpers.in_process.audits import (
+    CRASH,
+    CUT_POWER,
+    DEAD,
+    ERROR,
+    LAYOUT,
+    audit_of,
+    audit_of_series,
+    audited,
+    down,
+    seen,
+)
 
 HASTY = Service(store=Store("postgres", False, "/pg", {}, persistence=Persistence(unsafe=("synchronous_commit=off",))))
 WRITING = replace(
@@ -77,7 +89,7 @@ def with_a_journey(route_rate, urls=1):
 
 
 def exposing(fate=None, **writes):
-    return replace(showing(fate), exposed_writes=writes)
+    return replace(showing(fate), exposures={journey: Exposure(0, stored) for journey, stored in writes.items()})
 
 
 @pytest.mark.parametrize(("route_rate", "urls"), [(5, 0), (2, 1), (5, 39)])
@@ -139,9 +151,8 @@ def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp
     value_log.close()
     history = History.read(tmp_path, start_ns)
     _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
-    play = replace(seen(), injected_s=second_s, healing_s=last_s)
-    count_writes(play, history, ["orders", "refunds"])
-    assert (play.exposed_writes, play.attempted_writes["orders"]) == ({"orders": 2, "refunds": 0}, 3)
+    exposures = exposures_in(history, ["orders", "refunds"], second_s, last_s)
+    assert exposures == {"orders": Exposure(attempted=3, stored=2), "refunds": Exposure(0, 0)}
 
 
 def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_read():
@@ -151,7 +162,7 @@ def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_rea
 
 
 def test_nor_does_an_accepted_store_that_stays_down_hide_that_its_clients_writes_were_not_counted():
-    result = audited(CUT_POWER, seen(down={"db": "it is not running"}), accepted=["down:db"])
+    result = audited(CUT_POWER, seen(services=down(db=DEAD)), accepted=["down:db"])
     assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:power-off:db:writes"])
 
 
@@ -160,7 +171,7 @@ def test_a_write_of_many_round_trips_gets_a_fault_under_which_it_commits():
         (action,) = playbook(experiment, with_a_journey(5), 10, 60)["method"]
         attempted = 5 * action["for"]
         stored = round(attempted * (1 - action["with"]["percent"] / 100) ** 11)
-        return replace(exposing(orders=stored), attempted_writes={"orders": attempted})
+        return replace(showing(), exposures={"orders": Exposure(attempted, stored)})
 
     assert audit_of(RESPONSE_LOST, twelve_round_trips).verdict == "passed"
 

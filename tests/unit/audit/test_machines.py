@@ -41,9 +41,9 @@ def test_only_the_kernels_refusal_changes_the_family():
 
 def images_on(kernel, monkeypatch, tmp_path):
     """Make a copy up to its first pull."""
-    monkeypatch.setattr(sandbox.Sandbox, "_images", Mock(side_effect=InputError("the first pull")))
+    monkeypatch.setattr(sandbox.DockerSandbox, "_images", Mock(side_effect=InputError("the first pull")))
     copy = SimpleNamespace(id="bs000000", project=SimpleNamespace(services={}), allowed=())
-    sandbox.Sandbox(copy, tmp_path, None, kernel, print, None)
+    sandbox.DockerSandbox(copy, tmp_path, None, kernel, print, None)
 
 
 def test_without_the_bridge_family_a_copy_has_the_same_firewall(monkeypatch, tmp_path):

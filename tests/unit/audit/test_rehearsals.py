@@ -13,7 +13,7 @@ from chaos.audit.copy.document import Copy
 from chaos.audit.copy.older import compose_files_of, with_shared_files
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.release import Release
-from chaos.audit.docker.stopping import stop_or_kill
+from chaos.audit.docker.containers import stop_or_kill
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.rehearsals import Rehearsals, read_backup
 from chaos.audit.rehearsals import capacity
@@ -22,7 +22,7 @@ from chaos.commands.show import options_text
 from chaos.systems.surges import curve_of
 from loadgen.recorder import Orders
 from reports.harm.baseline import Request
-from tests.helpers.in_process.audits import LAYOUT
+from tests.helpers.in_process.audits import BUSY, LAYOUT, sandbox_with
 
 STEPS = 'backup: {service: db, run: "dump $DB > /backup/${DB}"}\nrestore: [{service: db, run: load, running: [web]}]'
 
@@ -65,7 +65,7 @@ def checkout(tmp_path):
 def releases(checkout, export, **settings):
     newer = project_in(checkout, **settings)
     older = with_shared_files(project_in(export), newer)
-    images = {"web": {"Id": "1", "Config": {}}}
+    images = {"web": {"Id": "1", "Config": {}, "RootFS": {}}}
     of_newer = Release.of(Copy(newer, "bs0"), images, checkout)
     return Release.of(Copy(older, "bs0"), images, checkout, of_newer.storage), of_newer
 
@@ -104,8 +104,8 @@ def test_an_unknown_reference_is_refused(checkout, reference):
     ("code", "signal", "is_unclean"), [(137, None, True), (137, "SIGKILL", False), (143, None, False), (0, None, False)]
 )
 def test_a_stop_is_unclean_if_docker_has_to_kill(code, signal, is_unclean):
-    api = SimpleNamespace(stop=str, inspect_container=lambda _: {"State": {"ExitCode": code, "OOMKilled": False}})
-    assert stop_or_kill(api, {"Id": "1", "Config": {"StopSignal": signal}}) == is_unclean
+    stopped = {"State": {"ExitCode": code, "OOMKilled": False}, "Config": {"StopSignal": signal}}
+    assert stop_or_kill(SimpleNamespace(stop=str, inspect_container=lambda _: stopped), "1") == is_unclean
 
 
 def test_a_plan_shows_the_steps_of_a_backup():
@@ -132,21 +132,21 @@ WELL, DOWN = day(lambda at_s: False), day(lambda at_s: at_s > 11)
 
 @pytest.fixture
 def play(monkeypatch):
-    monkeypatch.setattr(capacity, "measure", lambda *_: capacity.Capacity(20, 0.05, {}))
+    monkeypatch.setattr(capacity, "measure", lambda *_: capacity.Capacity(20, {}))
     monkeypatch.setattr(capacity, "limit", lambda *_: None)
     monkeypatch.setattr(surge, "errors_at", lambda *_: {})
 
     def with_days(*days):
         remaining = iter(days)
         layout = replace(LAYOUT, traffic=replace(LAYOUT.traffic, urls=("http://localhost/",)))
-        sandbox = SimpleNamespace(say=str)
+        sandbox = sandbox_with()
         return surge.play(SimpleNamespace(sandbox=sandbox, layout=layout, restart=str, play=lambda *_: next(remaining)))
 
     return with_days
 
 
 def test_a_queue_that_drains_slowly_passes_with_its_time(play):
-    assert play(day(lambda at_s: 11 < at_s < 95)).recovery_s == 80
+    assert play(day(lambda at_s: 11 < at_s < 95)).recovery_s == 79.9
 
 
 def test_a_system_that_stays_down_is_found_if_its_control_holds(play):
@@ -157,9 +157,10 @@ def test_a_system_that_stays_down_is_found_if_its_control_holds(play):
     ("days", "why"),
     [
         ([DOWN, day(lambda at_s: at_s > 60)], "even without a surge"),
-        ([day(lambda at_s: at_s % 1 < 0.25)], "neither well nor down"),
-        ([replace(DOWN, busy_host=True, crowded=True)], "processors busy"),
-        ([replace(WELL, requests={})], "neither well nor down"),
+        ([day(lambda at_s: at_s > 11 and at_s % 1 < 0.25)], "neither a recovery nor an outage"),
+        ([replace(DOWN, host=BUSY._replace(crowded=True))], "the host was busy"),
+        ([replace(WELL, requests={})], "too few requests"),
+        ([WELL] * 9, "nothing was overloaded"),
         ([Observation(trouble="its requests were never sent")], "never sent"),
     ],
 )

@@ -16,8 +16,9 @@ from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from chaos.audit.load.traffic import traffic_of
 from loadgen import ports
+from loadgen.journey.transport import SOCKETS
 from loadgen.recorder import ORDERS_VARIABLE, Orders
-from loadgen.urls import get, routes_of
+from loadgen.urls import routes_of
 from tests.helpers.places import ROOT
 
 PROJECT = Project("shop", Path(), {"services": {"web": {"ports": ["8080:80"]}}})
@@ -83,9 +84,9 @@ def servers():
 
 def test_urls_go_to_the_copy_with_their_own_host_header(servers):
     original, copy, bystander, orders = servers
-    errors = [get(f"http://{original.host}{path}", orders) for path in ("/é x", "/broken", "/short")]
+    errors = [SOCKETS.error_at(f"http://{original.host}{path}", orders) for path in ("/é x", "/broken", "/short")]
     assert errors == [None, "HTTP 500", "the response was cut short"]
-    assert "not a port of the system" in get(f"http://{bystander.host}/", orders)
+    assert "not a port of the system" in SOCKETS.error_at(f"http://{bystander.host}/", orders)
     assert (original.seen, copy.seen, bystander.seen) == ([], [original.host] * 3, [])
 
 

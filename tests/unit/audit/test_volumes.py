@@ -1,9 +1,8 @@
 """Which of a service's volumes are played, and which keep an audit from passing."""
 
-from types import SimpleNamespace
-
 import pytest
 
+from chaos.audit.copy.container import Mount
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.storage import Storage
 from chaos.audit.data import volumes
@@ -12,6 +11,7 @@ from chaos.audit.data.volumes import VolumeSurvey
 from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.playbooks import target_file
 from chaos.audit.planning.series import Experiment
+from tests.helpers.in_process.audits import container, sandbox_with
 
 
 @pytest.fixture
@@ -26,10 +26,8 @@ def survey(monkeypatch, tmp_path):
         place = mount.rpartition(":")[2]
         services = {"web": {"volumes": [mount]}, "migrate": {"volumes": [mount]}}
         project = Project("shop", tmp_path, normalized({"services": services}))
-        container = {"Id": "web", "Mounts": [{"Destination": place, "RW": True}]}
-        sandbox = SimpleNamespace(
-            project=project, api=None, storage=Storage(project, {}, tmp_path), running=lambda: {"web": [container]}
-        )
+        web = container("web", mounts=(Mount(place),))
+        sandbox = sandbox_with(web, project=project, storage=Storage(project, {}, tmp_path))
 
         def as_files(paths):
             files = [

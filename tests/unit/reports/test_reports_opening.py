@@ -40,7 +40,8 @@ class Day:
 
     def op(self, op, at_s, value=None, node="db-1", key="k", table="t", writer="w"):
         ns = round((self.run.start_boot_s + at_s) * 1e9)
-        fields = {"observed": value} if op in ("get", "final") else {"value": value, "observed": UNTOLD}
+        answer = "{}" if table == JOURNEYS else UNTOLD
+        fields = {"observed": value} if op in ("get", "final") else {"value": value, "observed": answer}
         made = operation(op, len(self.operations) + 1, ns, ns + 10**6, endpoint=node, key=key, writer=writer, **fields)
         self.operations.append(replace(made, table=table))
 

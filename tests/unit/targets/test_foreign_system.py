@@ -23,7 +23,7 @@ from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
-from chaos.systems import locks, resolve, system
+from chaos.systems import access, locks
 from chaos.systems.file import TargetRole
 from chaos.systems.health import TargetHealth
 from reports.rundir import read_probes
@@ -108,9 +108,9 @@ def test_the_guard_counts_the_active_faults_of_a_target_file(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (path := tmp_path / "t.yaml").write_text("compose: x")
-    monkeypatch.setattr(resolve, "discover", lambda *_: record_of("abc", str(path)))
+    monkeypatch.setattr(access, "discover", lambda *_: record_of("abc", str(path)))
     monkeypatch.setattr(locks, "connect", Machines)
-    monkeypatch.setattr(system.reaper, "start", lambda *_: None)
+    monkeypatch.setattr(access.reaper, "start", lambda *_: None)
     inject = ["fault", "inject", "restart", "--targets", str(path), "--select"]
     assert [cli.run([*inject, "az=a"]), cli.run([*inject, "az=b"])] == [0, 2]
     assert "disturbs 2 zones (a, b)" in capsys.readouterr().err
@@ -122,10 +122,10 @@ def play(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     record = record_of("a", str(tmp_path / "t.yaml"), health={"http": site.url})
-    monkeypatch.setattr(resolve, "discover", lambda *_: record)
-    for module in (resolve, locks):
+    monkeypatch.setattr(access, "discover", lambda *_: record)
+    for module in (access, locks):
         monkeypatch.setattr(module, "connect", Machines)
-    monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
+    monkeypatch.setattr(access.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
     monkeypatch.setattr(game, "QUIESCE_S", 0.0)
 
     def play(targets="", method="{action: human, prompt: p}", more="", load="{users: 2}") -> tuple[int, str]:

@@ -9,9 +9,11 @@ import pytest
 from blackstart.machine import MachineNode
 from chaos.machines.agent.processes import Process
 from chaos.machines.docker.containers import Containers
+from chaos.machines.docker.health import health_of
 from chaos.machines.record import TargetRecord
 from chaos.systems.aftermath import recovered, still_failing
 from chaos.systems.health import TargetHealth
+from chaos.systems.troubles import Cause, trouble_in
 from tests.helpers.report_synth import operation
 
 CHECK = {"Test": ["CMD", "true"], "Interval": 10**9, "StartPeriod": 120 * 10**9}
@@ -19,7 +21,8 @@ LONG_AGO = "2020-01-01T00:00:00.123456789+01:00"
 
 
 def state(status, exit_code, began=None):
-    last = {"Start": began or datetime.now(UTC).isoformat(), "ExitCode": exit_code}
+    began = began or datetime.now(UTC).isoformat()
+    last = {"Start": began, "End": began, "ExitCode": exit_code}
     return {"Health": {"Status": status, "Log": [last]}}
 
 
@@ -63,6 +66,18 @@ def test_the_containers_own_health_check_is_the_default(found, result, why):
     web.inspected["State"] = state(*found) if found else {}
     check = web.at_the_end()
     assert (check.result, why in check.why) == (result, True), check.why
+
+
+@pytest.mark.parametrize(
+    ("exit_code", "took_s", "cause"),
+    [(-1, 1, Cause.CHECK_TIMES_OUT), (-1, 0, Cause.CHECK_FAILS), (1, 2, Cause.CHECK_FAILS), (0, 2, None)],
+    ids=["cut off", "cannot be begun", "fails slowly", "passes slowly"],
+)
+def test_a_health_check_has_timed_out_only_if_docker_has_cut_it_off(exit_code, took_s, cause):
+    last = {"Start": "2020-01-01T00:00:00Z", "End": f"2020-01-01T00:00:0{took_s}.003456789Z", "ExitCode": exit_code}
+    config = {"Healthcheck": CHECK | {"Timeout": 10**9}}
+    trouble = trouble_in(health_of({"Config": config, "State": {"Health": {"Status": "healthy", "Log": [last]}}}))
+    assert (trouble and trouble.cause) == cause
 
 
 def test_the_wait_allows_for_start_period_interval_and_timeout():

@@ -7,7 +7,7 @@ import pytest
 from blackstart.claims import Stop
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.data.files import File
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Observation, Services, Stored
 from chaos.audit.model.layout import Service, Store
 from chaos.audit.model.purposes import purpose_of
 from chaos.audit.planning import gaps
@@ -18,7 +18,29 @@ from reports.audit import render
 from reports.audit.notes import notes
 from reports.audit.result import Writes
 from reports.harm.baseline import Request
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, HANG, LAYOUT, PAUSE, SLOW, audit_of, audited, seen
+from tests.helpers.in_process.audits import (
+    BUSY,
+    BUSY_EARLIER,
+    CRASH,
+    CROWDED,
+    CUT_POWER,
+    DEAD,
+    ERROR,
+    HANG,
+    LAYOUT,
+    OK,
+    PAUSE,
+    QUIET,
+    SLOW,
+    SLOW_CHECK,
+    UNHEALTHY,
+    audit_of,
+    audited,
+    back_at,
+    baseline_of,
+    down,
+    seen,
+)
 
 
 def outcome(result):
@@ -35,11 +57,11 @@ def behind_a_cache(*cached_s, timeout_s=None):
         healing_s = 12 + experiment.longer_s
         expired_s = expiries.pop(0) if expiries[1:] else expiries[0]
         requests = []
-        for sent_s in range(int(healing_s) + 4):
+        for sent_s in range(int(healing_s) + 12):
             wait_s = healing_s + 0.02 - sent_s if expired_s <= sent_s < healing_s else 0.01
             limit_s = timeout_s or 10
             requests.append(Request(sent_s, min(wait_s, limit_s), "timed out" if wait_s > limit_s else None))
-        return Observation("run", healing_s=healing_s, ended_s=healing_s + 4, requests={"GET /": requests})
+        return Observation("run", healing_s=healing_s, ended_s=healing_s + 12, requests={"GET /": requests})
 
     return play
 
@@ -71,7 +93,7 @@ def test_only_the_service_that_requests_are_sent_to_may_make_them_hang():
     assert outcome(audited(cut_off, seen(HANG), seen(HANG))) == ("failed", ["hang:client"], set())
 
 
-WITH_CHECKOUT = replace(LAYOUT, usual_s={"GET /": 0.01, "POST /checkout": 0.01})
+WITH_CHECKOUT = replace(LAYOUT, baseline=baseline_of("GET /", "POST /checkout"))
 
 
 def with_checkout(*requests):
@@ -80,19 +102,52 @@ def with_checkout(*requests):
     return evidence
 
 
+def failing(count, error=ERROR, host=QUIET):
+    """After a crash, so many of every 50 requests fail for good."""
+    evidence = seen(ERROR, None, host=host)
+    results = [error if number * count % 50 < count else OK for number in range(600)]
+    evidence.requests["GET /"] += [Request(12 + number / 10, *result) for number, result in enumerate(results)]
+    return evidence
+
+
 @pytest.mark.excuse("rare-errors")
-def test_one_error_in_many_is_excused_but_not_the_only_request_of_a_rare_route():
+def test_lasting_errors_within_the_limits_are_untested_unless_a_replay_lacks_them():
+    assert outcome(audited(CRASH, failing(5), seen())) == ("passed", [], {"rare-errors"})
+    assert outcome(audited(CRASH, failing(5), failing(5))) == ("invalid", [], {"rare-errors"})
+    assert outcome(audited(CRASH, failing(6))) == ("failed", ["recovery:db"], set())
+
+
+@pytest.mark.excuse("rare-errors")
+@pytest.mark.parametrize(
+    ("failures", "plays", "expected"),
+    [(12, 1, ("passed", [], {"rare-errors"})), (13, 2, ("failed", ["cache:redis"], set()))],
+)
+def test_a_tenth_of_the_requests_may_fail_without_a_cache(failures, plays, expected):
+    evidence = seen(None)
+    evidence.requests["GET /"][:0] = [Request(at / 10, *(ERROR if at < failures else OK)) for at in range(120)]
+    assert outcome(audited(Experiment("crash", "redis"), *[evidence] * plays)) == expected
+
+
+def test_one_error_in_many_is_no_harm_unless_nothing_follows_it():
     often = [(69 + number / 10, None) for number in range(20)]
-    one_in_many = with_checkout(*often, (71.5, "HTTP 500"))
-    assert outcome(audited(CRASH, one_in_many, layout=WITH_CHECKOUT)) == ("passed", [], {"rare-errors"})
-    rare = with_checkout((3, "HTTP 500"), (30, "HTTP 500"))
-    assert outcome(audited(CRASH, rare, layout=WITH_CHECKOUT)) == ("failed", ["recovery:db"], set())
+    followed = with_checkout(*often, (71.5, "HTTP 500"), (71.6, None))
+    assert outcome(audited(CRASH, followed, layout=WITH_CHECKOUT)) == ("passed", [], set())
+    last = with_checkout(*often, (71.5, "HTTP 500"))
+    assert outcome(audited(CRASH, last, last, layout=WITH_CHECKOUT)) == ("invalid", [], set())
+
+
+def test_a_rare_route_that_only_fails_never_passes():
+    once = with_checkout((3, "HTTP 500"), (30, "HTTP 500"))
+    assert outcome(audited(CRASH, once, once, layout=WITH_CHECKOUT)) == ("invalid", [], set())
+    thrice = with_checkout(*[(sent_s, "HTTP 500") for sent_s in (3, 40, 53, 66)])
+    assert outcome(audited(CRASH, thrice, layout=WITH_CHECKOUT)) == ("failed", ["recovery:db"], set())
 
 
 def test_a_route_that_failed_and_was_never_asked_again_is_untested():
-    result = audited(CRASH, with_checkout((3, "HTTP 500")), layout=WITH_CHECKOUT)
+    plays = [with_checkout((3, "HTTP 500"))] * 2
+    result = audited(CRASH, *plays, layout=WITH_CHECKOUT)
     assert (result.verdict, "[untested:recovery:db]" in result.headline) == ("invalid", True)
-    accepted = audited(CRASH, with_checkout((3, "HTTP 500")), layout=WITH_CHECKOUT, accepted=["untested:recovery:db"])
+    accepted = audited(CRASH, *plays, layout=WITH_CHECKOUT, accepted=["untested:recovery:db"])
     assert (accepted.verdict, "accepted: untested:recovery:db" in accepted.headline) == ("passed", True)
     assert dict(notes(accepted))["Not tested"][-1].endswith("[untested:recovery:db, accepted]")
 
@@ -100,14 +155,14 @@ def test_a_route_that_failed_and_was_never_asked_again_is_untested():
 @pytest.mark.excuse("seen-once")
 def test_a_service_that_stays_dead_once_is_a_finding_but_a_hang_is_untested():
     assert outcome(audited(PAUSE, seen(HANG), seen(), seen())) == ("invalid", [], {"seen-once"})
-    dead = seen(ERROR, ERROR, down={"client": "it is not running"})
+    dead = seen(ERROR, ERROR, services=down(client=DEAD))
     assert outcome(audited(CRASH, dead)) == ("failed", ["down:client:after:db"], set())
 
 
 @pytest.mark.excuse("slow-recovery")
 def test_a_short_wait_is_explained_only_by_a_recovery_that_is_as_slow():
     early = replace(seen(ERROR, ERROR), ended_s=27)
-    slowly, at_once = seen(ERROR, healthy_s=40), seen(ERROR)
+    slowly, at_once = seen(ERROR, services=back_at(40)), seen(ERROR)
     assert outcome(audited(CRASH, early, slowly)) == ("passed", [], {"slow-recovery"})
     assert outcome(audited(CRASH, early, at_once, at_once)) == ("invalid", [], set())
     assert outcome(audited(CRASH, seen(ERROR, ERROR))) == ("failed", ["recovery:db"], set())
@@ -115,26 +170,41 @@ def test_a_short_wait_is_explained_only_by_a_recovery_that_is_as_slow():
 
 @pytest.mark.excuse("busy-host")
 def test_a_busy_host_excuses_slowness_but_no_errors():
-    assert outcome(audited(CRASH, seen(after=SLOW, busy_host=True), seen())) == ("passed", [], {"busy-host"})
-    failing = seen(after=ERROR, busy_host=True)
-    assert outcome(audited(CRASH, failing)) == ("failed", ["recovery:db"], set())
+    assert outcome(audited(CRASH, seen(after=SLOW, host=BUSY), seen())) == ("passed", [], {"busy-host"})
+    assert outcome(audited(CRASH, seen(after=ERROR, host=BUSY))) == ("failed", ["recovery:db"], set())
 
 
-def with_timeouts_at_the_end(timeouts, *, busy_host):
-    evidence = seen(busy_host=busy_host)
+@pytest.mark.excuse("slow-check")
+def test_a_slow_health_check_is_excused_only_on_a_busy_host_and_beside_requests_that_succeed():
+    def after_a_crash(trouble=SLOW_CHECK, host=BUSY, after=OK):
+        return seen(ERROR, after, services=down(db=trouble), host=host)
+
+    for host in (BUSY, BUSY_EARLIER, CROWDED):
+        assert outcome(audited(CRASH, after_a_crash(host=host))) == ("passed", [], {"slow-check"})
+    assert outcome(audited(CRASH, after_a_crash(host=QUIET))) == ("failed", ["down:db"], set())
+    assert outcome(audited(CRASH, after_a_crash(UNHEALTHY))) == ("failed", ["down:db"], set())
+    assert outcome(audited(CRASH, after_a_crash(after=ERROR)))[:2] == ("failed", ["recovery:db"])
+    unreached = replace(LAYOUT, links={("client", "db"): 0.0})
+    assert outcome(audited(CRASH, *[after_a_crash()] * 2, layout=unreached)) == ("invalid", [], {"busy-host"})
+
+
+def with_timeouts_at_the_end(timeouts, *, host):
+    evidence = seen(host=host)
     evidence.requests["GET /"] += [Request(71, 0.01, None)] * 12 + [Request(71, *HANG)] * timeouts
     return evidence
 
 
-@pytest.mark.parametrize("busy_host", [False, True])
-def test_one_timeout_among_prompt_answers_is_no_slowness(busy_host):
-    evidence = with_timeouts_at_the_end(1, busy_host=busy_host)
-    assert outcome(audited(CRASH, evidence)) == ("passed", [], {"rare-errors"})
+@pytest.mark.parametrize("host", [QUIET, BUSY])
+def test_one_timeout_among_prompt_answers_is_no_slowness(host):
+    evidence = with_timeouts_at_the_end(1, host=host)
+    assert outcome(audited(CRASH, evidence)) == ("passed", [], set())
 
 
 def test_more_timeouts_pass_on_no_host():
-    assert audited(CRASH, with_timeouts_at_the_end(2, busy_host=False)).verdict == "failed"
-    assert audited(CRASH, *[with_timeouts_at_the_end(2, busy_host=True)] * 3).verdict == "invalid"
+    for host in (QUIET, BUSY):
+        assert audited(CRASH, *[with_timeouts_at_the_end(3, host=host)] * 2).verdict == "invalid"
+    assert audited(CRASH, with_timeouts_at_the_end(4, host=QUIET)).verdict == "failed"
+    assert audited(CRASH, *[with_timeouts_at_the_end(4, host=BUSY)] * 2).verdict == "invalid"
 
 
 def test_a_copy_that_broke_between_two_experiments_is_not_replaced_in_silence():
@@ -150,7 +220,7 @@ def test_a_pass_above_lost_writes_says_so_in_its_first_sentence_and_in_the_repor
 
 
 def test_an_interruption_keeps_what_was_seen():
-    plays = [seen(HANG, down={"db": "it is not running"})]
+    plays = [seen(HANG, services=down(db=DEAD))]
 
     def play(*_):
         if not plays:
@@ -192,7 +262,11 @@ def test_what_a_redis_with_only_expiring_keys_loses_is_a_gap_until_it_is_labelle
     layout = replace(LAYOUT, services=LAYOUT.services | {"redis": Service(store=store)})
     for experiment, evidence, label in (
         (CUT_POWER._replace(service="redis"), seen(writes=Writes(100, 9, None)), "untested:loss:redis"),
-        (RECREATE, Observation(services_checked=3, vanished={"redis": "a value is gone"}), "untested:ephemeral:redis"),
+        (
+            RECREATE,
+            Observation(services=Services(checked=3), stored=Stored(vanished={"redis": "a value is gone"})),
+            "untested:ephemeral:redis",
+        ),
     ):
         result = audited(experiment, evidence, layout=layout)
         assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", [label])
@@ -208,15 +282,15 @@ def shared():
 
 @pytest.mark.excuse("side-by-side")
 def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(shared):
-    slow, stuck = seen(after=SLOW), seen(ERROR, ERROR, crowded=True)
+    slow, stuck = seen(after=SLOW), seen(ERROR, ERROR, host=CROWDED)
     assert outcome(audited(CRASH, slow, seen(), turns=shared)) == ("passed", [], {"side-by-side"})
     assert outcome(audited(CRASH, slow, slow, turns=shared)) == ("failed", ["overload:db"], set())
     assert outcome(audited(CRASH, stuck, seen(), turns=shared)) == ("invalid", [], {"side-by-side"})
-    exited = replace(stuck, down={"db": "it is not running"}, is_final=True)
+    exited = replace(stuck, services=Services(down={"db": DEAD}, is_final=True))
     assert outcome(audited(CRASH, exited, turns=shared)) == ("failed", ["down:db"], set())
     assert outcome(audited(CRASH, stuck, stuck, turns=shared)) == ("failed", ["recovery:db"], set())
-    assert outcome(audited(CRASH, replace(stuck, crowded=False), turns=shared)) == ("failed", ["recovery:db"], set())
-    lost = seen(writes=Writes(9, 1, None), crowded=True)
+    assert outcome(audited(CRASH, replace(stuck, host=QUIET), turns=shared)) == ("failed", ["recovery:db"], set())
+    lost = seen(writes=Writes(9, 1, None), host=CROWDED)
     assert outcome(audited(CUT_POWER, lost, turns=shared)) == ("failed", ["loss:db"], set())
 
 

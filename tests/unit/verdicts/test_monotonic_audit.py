@@ -4,13 +4,16 @@ import random
 from collections import Counter
 from dataclasses import dataclass, replace
 
+import pytest
+
+from chaos.audit.judging.analysis import ending_of
 from chaos.audit.judging.observation import Observation
 from reports.audit.result import Writes
 from reports.harm.baseline import Request
-from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audit_of
+from tests.helpers.in_process.audits import BUSY, CRASH, CUT_POWER, DEAD, LAYOUT, PAUSE, QUIET, audit_of, baseline_of
 from tests.helpers.in_process.verdicts import RANK
 
-TWO_ROUTES = replace(LAYOUT, usual_s={"GET /": 0.01, "POST /rare": 0.01})
+TWO_ROUTES = replace(LAYOUT, baseline=baseline_of("GET /") | {"POST /rare": [Request(0, 0.01, None)]})
 EVERY_S = {"GET /": 1, "POST /rare": 13}
 NEVER = 1000
 
@@ -47,18 +50,20 @@ def request(project, route, sent_s, healing_s, number):
 def verdict_on(experiment, project):
     plays = []
 
-    def play(experiment, recovery_s, after_s):
+    def play(experiment, recovery_s):
         number, healing_s = len(plays), 12 + int(experiment.longer_s)
-        # As in a playbook, the wait ends when the common route works, and a rare one goes unnoticed.
-        unwell = number in project.dead_in or (project.broken_route == "GET /" and number in project.broken_in)
-        waited_s = recovery_s if unwell else max(after_s, min(project.recovers_s + 3, recovery_s))
-        seen = Observation("run", healing_s=healing_s, ended_s=healing_s + waited_s, busy_host=project.busy_host)
-        for route, every_s in EVERY_S.items():
-            times = range(0, int(seen.ended_s), every_s)
-            seen.requests[route] = [request(project, route, sent_s, healing_s, number) for sent_s in times]
-        if number in project.dead_in:
-            seen.down["db"] = "it is not running"
-        elif experiment.writes:
+        # As in a game day, the wait ends when every route has recovered.
+        for waited_s in [*range(10, int(recovery_s), 10), recovery_s]:
+            seen = Observation("run", healing_s=healing_s, ended_s=healing_s + waited_s)
+            for route, every_s in EVERY_S.items():
+                times = range(0, int(seen.ended_s), every_s)
+                seen.requests[route] = [request(project, route, sent_s, healing_s, number) for sent_s in times]
+            if number in project.dead_in:
+                seen.services.down["db"] = DEAD
+            if not ending_of(experiment, TWO_ROUTES, seen).symptoms():
+                break
+        seen.host = BUSY if project.busy_host else QUIET
+        if experiment.writes and number not in project.dead_in:
             seen.writes = Writes(100, int(number in project.loses_in), None)
         plays.append(seen)
         return seen
@@ -84,6 +89,7 @@ def worse(project, rng):
     return replace(project, **rng.choice(changes))
 
 
+@pytest.mark.long
 def test_one_more_flaw_never_improves_the_verdict():
     rng, verdicts = random.Random(1), Counter()
     for _ in range(150):

@@ -79,7 +79,7 @@ def test_a_slow_health_check_on_a_very_busy_host_is_no_finding():
 
 def test_a_service_that_is_down_for_no_known_reason_gets_no_remedy():
     (finding,) = audited(CRASH, seen(ERROR, services=down(db=SLOW_CHECK))).findings
-    assert "sync" not in finding.remedy
+    assert finding.remedy == ""
 
 
 def test_an_accepted_hang_does_not_hide_lasting_timeouts_on_a_busy_host():

@@ -11,7 +11,7 @@ import pytest
 from blackstart.machine import MachineNode
 from chaos import cli
 from chaos.machines.record import TargetRecord
-from chaos.systems import locks, resolve, system
+from chaos.systems import access, locks
 from tests.helpers.platform.machines import PaperMachine
 
 JOURNEY = """
@@ -79,10 +79,10 @@ def test_the_writes_are_lost_although_their_account_is_gone_too(tmp_path, monkey
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     record = TargetRecord(id="bs123456", source="", members=(MachineNode(name="a", role="db", az="a"),))
     machine = PaperMachine(record.directory, "a")
-    monkeypatch.setattr(resolve, "discover", lambda *_: record)
-    for module in (resolve, locks):
+    monkeypatch.setattr(access, "discover", lambda *_: record)
+    for module in (access, locks):
         monkeypatch.setattr(module, "connect", lambda _: machine)
-    monkeypatch.setattr(system.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
+    monkeypatch.setattr(access.reaper, "start", lambda *_: SimpleNamespace(terminate=lambda: 0, wait=lambda _: 0))
     with Notes(machine, wipes) as notes:
         threading.Thread(target=notes.serve_forever, daemon=True).start()
         load = f"{{journey: [notes.yaml], host: 'http://127.0.0.1:{notes.server_port}', settle: 0s}}"

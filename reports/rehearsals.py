@@ -78,7 +78,7 @@ CLAIMS = {
 PREREQUISITES = {
     "restore:writes": ("restore:backup", "restore:steps", "restore:service"),
     "upgrade:rollback": ("upgrade:new-release",),
-    "upgrade:writes": ("upgrade:new-release", "upgrade:rollback"),
+    "upgrade:writes": ("upgrade:rollback",),
 }
 """By claim, those without which it cannot be judged."""
 UNCLEAN_STOP = "Handle the stop signal, or set 'init: true'. If being killed is intended, set 'stop_signal: SIGKILL'."

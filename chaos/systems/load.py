@@ -66,10 +66,10 @@ USERS_MAX = 500
 """Each user takes two threads of one process."""
 NOTHING_READ = {"keys": 0, "answered": 0}
 DETAILS = ("boot", "by_op", "latency", "routes", "statuses")
+"""The fields of the statistics that stay out of the timeline."""
 
 Launch = Callable[[Sequence[str], Path, Mapping[str, str]], Driver]
 """As :meth:`chaos.systems.access.Access.launch`."""
-"""The fields of the statistics that stay out of the timeline."""
 UNDERSTOOD = {"profile", "rate", "users", "floor", "keys"}
 
 

@@ -59,7 +59,7 @@ def play(runner: Runner) -> Result:
         excused = [record for symptom, ruling in diagnosis.passing for record in ruling.record(symptom.clause)]
         return Result(seen, f"{setting} It recovered {span(recovery_s)} after the surge.", recovery_s, tuple(excused))
     after = f"{seen.waited_s:.0f} s after the surge"
-    if diagnosis.open is not None:
+    if diagnosis.open is not None and not diagnosis.counting:
         symptom, ruling = diagnosis.open
         advice = ruling.advice if ruling == excuses.BUSY_HOST else "that is neither a recovery nor an outage"
         raise Deviation(f"{after}, {symptom.clause}{symptom.detail}; {advice}")

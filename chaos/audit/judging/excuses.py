@@ -54,6 +54,7 @@ class Diagnosis(NamedTuple):
     counting: Sequence[Symptom] = ()
     """They have one sign."""
     open: tuple[Symptom, Ruling] | None = None
+    """It may stand beside them, if it is worse: a finding that is accepted must not hide it."""
     passing: Sequence[tuple[Symptom, Ruling]] = ()
 
     @property
@@ -68,7 +69,7 @@ def diagnose(symptoms: Sequence[Symptom], host: Host, reached: Collection[str]) 
     for symptom in symptoms:
         ruling = ruling_on_symptom(symptom, host, reached)
         if ruling.effect is Effect.COUNTS:
-            return Diagnosis([other for other in symptoms if other.sign is symptom.sign], None, passing)
+            return Diagnosis([other for other in symptoms if other.sign is symptom.sign], left_open, passing)
         if ruling.effect is Effect.PASSES:
             passing.append((symptom, ruling))
             continue

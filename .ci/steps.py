@@ -92,7 +92,7 @@ STEPS = {
     ],
     Lane.FIRST: [
         Step("lint", 1, "make lint"),
-        Step("test", 11, "make test"),
+        Step("test", 12, "make test"),
     ],
     Lane.CLUSTERS: [
         Step(
@@ -181,8 +181,11 @@ STEPS = {
         ),
         Step(
             "audit-copies",
-            14,
-            slow(f"-n 3 {AUDIT}/test_private.py {AUDIT}/test_reboot.py {AUDIT}/test_from_outside.py"),
+            15,
+            slow(
+                f"-n 3 {AUDIT}/test_private.py {AUDIT}/test_reboot.py {AUDIT}/test_from_outside.py "
+                f"{AUDIT}/test_sandbox.py"
+            ),
             f"chaos/audit/{{copy,docker,vm}} {AUDIT}/outsider.sh",
         ),
         Step("controls", 8, slow(f"-n 3 {AUDIT}/test_controls.py"), "chaos/audit/{controls,restarts.py}"),

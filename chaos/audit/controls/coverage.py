@@ -69,8 +69,10 @@ def _blind_journeys(controls: Sequence[Control], layout: Layout) -> list[str]:
 
 def _of_journeys(controls: Sequence[Control], layout: Layout) -> Iterator[Gap]:
     """Whatever the fault, it proves little that such a journey finds its writes."""
+    troubles = [control.trouble for control in controls if control.trouble]
+    cause = next(iter(troubles), "read by a route without a cache")
     for source in _blind_journeys(controls, layout):
-        why = f"{source} has noticed no planted loss, so it may not notice a real one"
+        why = f"{source} has noticed no planted loss, so it may not notice a real one; {cause}"
         if not controls:
             why = f"no loss could be planted for {source}, since no volume has data; keep its data on one"
         yield Gap(f"control:{source}", why, is_optional=source in layout.traffic.generated)

@@ -56,11 +56,16 @@ CHOICES = {
 """The values of each trait, with their weights."""
 
 
-def draw(seed):
+def drawn_from(choices, seed):
     # Each trait has its own generator, so that a new one leaves the others of a seed as they are.
     drawn = {}
-    for name, weights in CHOICES.items():
+    for name, weights in choices.items():
         (drawn[name],) = Random(f"{seed}/{name}").choices(list(weights), list(weights.values()))
+    return drawn
+
+
+def draw(seed):
+    drawn = drawn_from(CHOICES, seed)
     if drawn["style"] != "api":
         drawn["shape"] = ""
     drawn["background"] |= drawn["shape"] == "job"

@@ -22,9 +22,10 @@ VARIABLES = {"APP_USER": "tester", "APP_PASSWORD": PASSWORD}
 MARKER = "zebra4711"
 REQUEST_S = 0.002
 UNSYNCED_S = 1.5
+LOST_SHARE = 0.3
 WITHIN = "6s"
 """Longer than the store is ever down."""
-ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "chaos.audit.", "canaries.", "reports.rundir.clock")
+ON_THE_VIRTUAL_CLOCK = ("loadgen.journey.", "canaries.", "reports.rundir.clock")
 
 
 class Clock(Timekeeper):
@@ -98,21 +99,13 @@ class World:
         self.traits = traits
         self.seed = seed
         self.clock = Clock()
-        self.start_afresh()
+        self.store = MemoryStore(traits, self.clock, seed)
+        self.application = Application(traits, self.store, {}, self.clock.time)
 
-    def start_afresh(self):
-        self.store = MemoryStore(self.traits, self.clock, self.seed)
-        self.application = Application(self.traits, self.store, {}, self.clock.time)
-
-    def restart_callers(self):
-        self.clock.sleep(1)
-        if not self.traits.cache_outlasts_restart:
-            self.application.cache.clear()
-
-    def strike(self, fault, percent=30):
+    def strike(self, fault):
         self.application.work()
         if fault == "response-lost":
-            self.store.lost_share = percent / 100
+            self.store.lost_share = LOST_SHARE
         else:
             self.store.crash()
 
@@ -127,7 +120,7 @@ class World:
                 if name.startswith(ON_THE_VIRTUAL_CLOCK) and hasattr(module, "time"):
                     patch.setattr(module, "time", self.clock)
             patch.setattr(Site, "send", self._send)
-            yield patch
+            yield
 
     def _send(self, request):
         self.clock.sleep(REQUEST_S)
@@ -149,11 +142,11 @@ class World:
         return any(self.application.cache.get(key) != note for note, key in lost.items())
 
 
-def journey_for(traits):
+def journey_for(traits, within=WITHIN):
     """The text of the journey that a user gets from a recording."""
     draft = journey_of(read_recording(_Browser(World(traits)).record(), "shop.har"), MARKER, "shop.har")
     if traits.background:  # a recording cannot show that, so the journey's proof asks the user for it
-        draft.document["read"]["within"] = WITHIN
+        draft.document["read"]["within"] = within
     return draft.text()
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from chaos.audit.judging.analysis import ending_of
 from chaos.audit.judging.ending import Sign, Symptom
-from chaos.audit.judging.excuses import diagnose, diagnose_surge
+from chaos.audit.judging.excuses import diagnose
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import SurgePlan
 from chaos.audit.planning.series import SURGE_EXPERIMENT
@@ -25,7 +25,6 @@ from tests.helpers.in_process.audits import (
     PAUSE,
     QUIET,
     SLOW_CHECK,
-    UNHEALTHY,
     audited,
     back_at,
     baseline_of,
@@ -57,11 +56,10 @@ def test_the_worst_symptom_that_is_not_excused_decides(signs, host, counting, le
     assert diagnosis.has_recovered == (not counting and not left_open)
 
 
-def test_a_crowded_host_leaves_a_surge_open_unless_a_service_is_down():
-    failing, dead = Symptom(Sign.FAILING, ("GET /",), ""), Symptom(Sign.DOWN, ("db",), "", UNHEALTHY)
-    crowded = BUSY._replace(crowded=True)
-    cases = ([failing], crowded), ([failing], BUSY), ([dead, failing], crowded)
-    assert [list(diagnose_surge(*case, ()).counting) for case in cases] == [[], [failing], [dead]]
+def test_a_symptom_that_counts_does_not_hide_a_worse_one_that_is_open():
+    symptoms = [Symptom(Sign.SLOW_CHECK, ("worker",), ""), Symptom(Sign.FAILING, ("GET /",), "")]
+    diagnosis = diagnose(symptoms, BUSY, ["db"])
+    assert (diagnosis.open[0], list(diagnosis.counting)) == (symptoms[0], symptoms[1:])
 
 
 @pytest.mark.parametrize("host", [QUIET, BUSY])

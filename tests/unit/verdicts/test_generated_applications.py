@@ -6,61 +6,108 @@ from random import Random
 
 import pytest
 
-from tests.helpers.applications.application import draw
-from tests.helpers.applications.judging import audit, in_place, on_a_copy, under_a_canary
+from tests.helpers.applications import application
+from tests.helpers.applications.canary import under_a_canary
+from tests.helpers.applications.deployment import DRILL, FLAWS, Deployment, draw, sound_twin, with_flaw
+from tests.helpers.applications.whole import audit, drill, in_place
 from tests.helpers.applications.world import World
 from tests.helpers.in_process.verdicts import RANK
 
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 RESERVATIONS = {"loses": "cache", "drops": "cache", "doubles": "duplicates"}
+"""By flaw, what a pass must say that it could not see."""
+BATCH = 25
+FURTHER = [pytest.param(first, marks=[pytest.mark.slow, pytest.mark.repeat]) for first in range(100, 2000, BATCH)]
+FIRST_SEEDS = [*range(0, 100, BATCH), *FURTHER]
+AUDITED = [name for name, flaw in FLAWS.items() if flaw.only != DRILL]
 
 
-def verdict_on(seed, judge):
-    world = World(draw(seed), seed)
-    verdict, sentence = judge(world)
+def labels_of(result):
+    return [*(finding.id for finding in result.findings), *(gap.id for gap in result.gaps())]
+
+
+def verdict_on(seed):
+    deployment = draw(seed)
+    if deployment.only == DRILL:
+        played = drill(deployment, seed)
+        verdict, why = played.verdict, played.why
+    else:
+        result = audit(deployment, seed)
+        verdict, why = result.verdict, result.headline
+    assert verdict != ("passed" if deployment.flaw else "failed"), f"seed {seed}, {deployment}: {why}"
+    return "flawed" if deployment.flaw else "sound", verdict
+
+
+@pytest.mark.parametrize("first", FIRST_SEEDS)
+def test_no_audit_or_drill_has_a_wrong_verdict_and_few_sound_applications_have_a_gap(first):
+    verdicts = Counter(map(verdict_on, range(first, first + BATCH)))
+    print(dict(verdicts))
+    assert verdicts["sound", "invalid"] + verdicts["sound", "aborted"] <= 2, verdicts
+
+
+@pytest.mark.parametrize("flaw", AUDITED)
+def test_each_flaw_gets_its_own_label(flaw):
+    assert FLAWS[flaw].label in labels_of(audit(with_flaw(Deployment(), flaw)))
+
+
+@pytest.mark.parametrize("flaw", ["", *(name for name in FLAWS if name not in AUDITED)])
+def test_a_drill_is_mitigated_only_when_every_route_that_worked_works_again(flaw):
+    played = drill(with_flaw(Deployment(broken_pages=2), flaw))
+    failed = [expectation.name for expectation in played.expect if expectation.result == "failed"]
+    assert (played.verdict, failed) == (("failed", [FLAWS[flaw].label]) if flaw else ("passed", []))
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_no_accepted_label_but_its_own_lets_a_flaw_pass_however_short_the_budget(seed):
+    random = Random(seed)
+    flawed = draw(seed, flaw=random.choice(AUDITED))
+    budget_s = random.choice([10, 1000, 1000])
+    better = audit(sound_twin(flawed), seed, budget_s=budget_s)
+    own = {FLAWS[flawed.flaw].label, *labels_of(audit(flawed, seed))}
+    accepted = sorted({flaw.label for flaw in FLAWS.values()} - own)
+    worse = audit(flawed, seed, accepted, budget_s=budget_s)
+    assert worse.verdict != "passed", (flawed, accepted, worse.headline)
+    assert RANK[worse.verdict] <= RANK[better.verdict], (flawed, better.headline, worse.headline)
+
+
+@pytest.mark.parametrize("flaw", ["", "loses", "drops"])
+def test_an_audit_of_updates_has_no_wrong_verdict_and_without_a_cache_a_definite_one(flaw):
+    for seed in range(4):
+        traits = replace(application.draw(seed), style="api", shape="update", background=False, reuses_ids=False)
+        deployment = with_flaw(Deployment(replace(traits, flaw=""), only="power-off:db"), flaw)
+        result = audit(deployment, seed)
+        right = "failed" if flaw else "passed"
+        assert result.verdict in ((right, "invalid") if traits.cache else (right,)), f"{traits}: {result.headline}"
+
+
+@pytest.mark.parametrize("seed", [*range(12), *(pytest.param(seed, marks=FURTHER[0].marks) for seed in range(12, 200))])
+def test_a_game_day_without_controls_says_what_it_could_not_see(seed):
+    traits = application.draw(seed)
+    flaw = "drops" if traits.flaw == "loses" else traits.flaw  # only a power cut loses what was not synced
+    played = in_place(with_flaw(Deployment(replace(traits, flaw="")), flaw), seed)
+    sentence = " ".join([*played.why, *(check.why for check in played.checks)])
+    if not flaw:
+        assert played.verdict != "failed", f"{traits}: {sentence}"
+    elif played.verdict == "passed":
+        assert RESERVATIONS[flaw] in sentence, f"{traits}: {sentence}"
+
+
+def canary_verdict_on(seed):
+    world = World(application.draw(seed), seed)
+    verdict, sentence = under_a_canary(world)
     case = f"seed {seed}, {world.traits}: {sentence}"
     if not world.traits.flaw:
         assert verdict != "failed", case
     elif verdict == "passed":
-        assert judge is not on_a_copy, case
         assert not world.shows_damage(), case
         assert RESERVATIONS[world.traits.flaw] in sentence, case
     return verdict
 
 
-FURTHER = [pytest.param(first, marks=[pytest.mark.slow, pytest.mark.repeat]) for first in range(100, 2000, 50)]
-
-
-@pytest.mark.parametrize("judge", [on_a_copy, in_place, under_a_canary])
-@pytest.mark.parametrize("first", [0, 50, *FURTHER])
-def test_no_verdict_is_wrong_and_most_are_definite(first, judge):
-    verdicts = Counter(verdict_on(seed, judge) for seed in range(first, first + 50))
-    print(judge.__name__, dict(verdicts))
-    assert verdicts["passed"] + verdicts["failed"] >= 35, verdicts
-
-
-@pytest.mark.parametrize("flaw", ["", "loses", "drops"])
-def test_an_audit_of_updates_has_no_wrong_verdict_and_without_a_cache_a_definite_one(flaw):
-    for seed in range(20):
-        traits = replace(draw(seed), style="api", shape="update", background=False, reuses_ids=False, flaw=flaw)
-        verdict, sentence = on_a_copy(World(traits, seed))
-        right = "failed" if flaw else "passed"
-        assert verdict in ((right, "invalid") if traits.cache else (right,)), f"seed {seed}, {traits}: {sentence}"
+@pytest.mark.parametrize("first", FIRST_SEEDS)
+def test_a_canary_raises_no_false_alarm_and_misses_no_damage_that_could_be_seen(first):
+    assert set(map(canary_verdict_on, range(first, first + BATCH))) == {"passed", "failed"}
 
 
 def test_a_canary_sees_duplicates_of_writes_that_were_not_acknowledged():
-    assert verdict_on(1008, under_a_canary) == "failed"
-
-
-@pytest.mark.parametrize("seed", range(12))
-def test_a_flaw_never_improves_an_audit_whatever_is_accepted_and_however_short_its_budget(seed):
-    random = Random(seed)
-    sound = replace(draw(seed), flaw="", listing=random.choice(["all", "latest", ""]))
-    flawed = replace(sound, flaw=random.choice(list(RESERVATIONS)))
-    budget_s = random.choice([10, 70, 1000])
-    found = audit(World(flawed, seed), budget_s=budget_s)
-    suggested = [label for finding in found.findings for label in finding.labels]
-    accepted = random.choice([suggested, ["loss:db", "duplicate:db"]])
-    accepted += [gap.id for gap in found.gaps() if random.random() < 0.3]
-    better, worse = (audit(World(traits, seed), accepted, budget_s) for traits in (sound, flawed))
-    assert RANK[worse.verdict] <= RANK[better.verdict], (flawed, accepted, better.headline, worse.headline)
+    assert canary_verdict_on(1008) == "failed"

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.helpers.applications.application import Application, Traits
-from tests.helpers.applications.judging import under_a_canary
+from tests.helpers.applications.canary import under_a_canary
 from tests.helpers.applications.world import World
 
 

@@ -54,6 +54,8 @@ def play(runner: Runner) -> Result:
     plan, seen, ending = _overload(runner, measured)
     setting = _in_words(measured, plan)
     diagnosis = excuses.diagnose_surge(ending, seen.host, layout.reached())
+    if diagnosis.has_recovered and (doubt := seen.services.doubt_about_workers):
+        raise Deviation(f"after the surge, {doubt}")
     if diagnosis.has_recovered:
         recovery_s = ending.recovery_s()
         excused = [record for symptom, ruling in diagnosis.passing for record in ruling.record(symptom.clause)]

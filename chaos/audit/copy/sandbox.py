@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from pathlib import Path
 
+from blackstart._shared import timekeeping
 from blackstart.errors import Deviation, Interrupted
 from chaos.audit.copy.container import EXITED, RUNNING, Container, Socket, StoredFile, each_container
 from chaos.audit.copy.project import Project
@@ -57,6 +58,8 @@ class Sandbox(ABC):
         self.older: Release | None = None
         self.stops: dict[str, bool] = {}
         """By service that was told to stop, whether it ever had to be killed."""
+        self.reset_wall_s = 0.0
+        """When its data was last made anew. A file that is older has come from an image or from the project."""
 
     def sleep(self, seconds: float) -> None:
         """Raises :class:`Interrupted` as soon as the copy is told to stop."""
@@ -77,9 +80,13 @@ class Sandbox(ABC):
         """From now on, containers are made of this release. Those that exist stay, and so does their data."""
         self.project, self.storage = release.project, release.storage
 
-    @abstractmethod
     def reset(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False) -> None:
         """Remove the containers and make new data. From now on, some services have other ``commands``."""
+        self._make_anew(commands, keeps_backup=keeps_backup)
+        self.reset_wall_s = timekeeping.wall_s()
+
+    @abstractmethod
+    def _make_anew(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool) -> None: ...
 
     @abstractmethod
     def up(self, services: Sequence[str]) -> None:

@@ -110,7 +110,9 @@ class Aftermath:
                 self._overdue_since_s[link] = now_s
 
     def _exited(self) -> set[str]:
-        containers = self._sandbox.containers_of(self._layout.services)
+        """Only services that the load needs. Beside any other, its routes and workers must have their time."""
+        layout = self._layout
+        containers = self._sandbox.containers_of(layout.reached() if layout.traffic else layout.services)
         return {container.id for container in containers if container.status == EXITED}
 
     def abandon(self) -> None:

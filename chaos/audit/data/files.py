@@ -56,13 +56,17 @@ def written_files(
     since_wall_s = since_wall_s or container.created_wall_s
     on_disk = {mount.path for mount in container.mounts if mount.is_writable and not mount.is_in_memory}
     places = [path for path in sandbox.mount_points(container) if path in on_disk]
-    elsewhere = {*(mount.path for mount in container.mounts), *OF_THE_ENGINE}
     files = []
     for place in [*places, LAYER] if layer else places:
-        for path, size, is_sqlite in sandbox.files(container, place or "/", since_wall_s):
-            if path == place or path not in elsewhere:
-                files.append(File(path, place, size, is_sqlite))
+        files += files_at(sandbox, container, place, since_wall_s)
     return files
+
+
+def files_at(sandbox: Sandbox, container: Container, place: str, since_wall_s: float) -> list[File]:
+    """The files of one place of a running container that were written since a time."""
+    elsewhere = {*(mount.path for mount in container.mounts), *OF_THE_ENGINE} - {place}
+    found = sandbox.files(container, place or "/", since_wall_s)
+    return [File(path, place, size, is_sqlite) for path, size, is_sqlite in found if path not in elsewhere]
 
 
 def databases_in(sandbox: Sandbox, container: Container) -> list[File]:

@@ -265,7 +265,7 @@ class DockerSandbox(Sandbox):
             self.sleep(0.05)
         return code
 
-    def reset(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False) -> None:
+    def _make_anew(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool) -> None:
         removal.clear(self.api, self.host, self.id)
         self._commands = commands
         self._disks.clear()

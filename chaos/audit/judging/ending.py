@@ -39,6 +39,9 @@ class Sign(Enum):
     UNKNOWN = auto()
 
 
+OF_SERVICES = (Sign.DOWN, Sign.LATE, Sign.SLOW_CHECK)
+
+
 class Symptom(NamedTuple):
     """Something that is still wrong with some services or routes."""
 

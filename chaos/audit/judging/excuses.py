@@ -10,7 +10,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from blackstart.excuses import Excuse, Excused
-from chaos.audit.judging.ending import Ending, Sign, Symptom
+from chaos.audit.judging.ending import OF_SERVICES, Ending, Sign, Symptom
 from chaos.audit.judging.errors import is_refusal
 from chaos.audit.judging.observation import Host, Observation
 from chaos.audit.judging.routes import Waiting
@@ -49,12 +49,11 @@ BUSY_HOST = Ruling(Effect.LEAVES_OPEN, Excuse.BUSY_HOST, f"the host was busy, so
 
 
 class Diagnosis(NamedTuple):
-    """What the symptoms of one wait for recovery amount to. The worst explains the others, which are left out."""
+    """What the symptoms of one wait for recovery amount to. Those that a worse one explains are left out."""
 
     counting: Sequence[Symptom] = ()
-    """They have one sign."""
     open: tuple[Symptom, Ruling] | None = None
-    """It may stand beside them, if it is worse: a finding that is accepted must not hide it."""
+    """It may stand beside them, since a finding that is accepted must not hide it."""
     passing: Sequence[tuple[Symptom, Ruling]] = ()
 
     @property
@@ -64,19 +63,34 @@ class Diagnosis(NamedTuple):
 
 def diagnose(symptoms: Sequence[Symptom], host: Host, reached: Collection[str]) -> Diagnosis:
     """``reached`` are the services that the judged requests depend on."""
+    counting: list[Symptom] = []
     passing: list[tuple[Symptom, Ruling]] = []
+    causes: list[Symptom] = []
     left_open = None
     for symptom in symptoms:
+        if any(_explains(cause, symptom, reached) for cause in causes):
+            continue
         ruling = ruling_on_symptom(symptom, host, reached)
         if ruling.effect is Effect.COUNTS:
-            return Diagnosis([other for other in symptoms if other.sign is symptom.sign], left_open, passing)
-        if ruling.effect is Effect.PASSES:
+            counting.append(symptom)
+        elif ruling.effect is Effect.PASSES:
             passing.append((symptom, ruling))
-            continue
-        left_open = left_open or (symptom, ruling)
-        if symptom.sign is Sign.LATE:
-            break  # requests fail while their service is starting
-    return Diagnosis((), left_open, passing)
+        else:
+            left_open = left_open or (symptom, ruling)
+        # Requests fail while their service is starting, whoever is to blame for that.
+        if ruling.effect is Effect.COUNTS or symptom.sign is Sign.LATE:
+            causes.append(symptom)
+    return Diagnosis(counting, left_open, passing)
+
+
+def _explains(worse: Symptom, other: Symptom, reached: Collection[str]) -> bool:
+    """Whether both may have one cause. Otherwise, to accept the worse one would let another flaw pass."""
+    if other.sign is worse.sign:
+        return False
+    if worse.sign in OF_SERVICES:
+        return other.sign in OF_SERVICES or any(name in reached for name in worse.affected)
+    # Requests that wait make others slow, but prompt errors do not.
+    return not (worse.sign is Sign.FAILING and other.sign is Sign.OVERLOADED)
 
 
 def ruling_on_symptom(symptom: Symptom, host: Host, reached: Collection[str]) -> Ruling:
@@ -104,7 +118,8 @@ def diagnose_surge(ending: Ending, host: Host, reached: Collection[str]) -> Diag
     of_routes = [symptom for symptom in diagnosis.counting if symptom.trouble is None]
     is_widespread = 2 * len(ending.assessment.routes_in(State.HEALTHY)) <= len(ending.assessment.routes)
     if of_routes and is_widespread and host.busy_at_the_end and host.crowded:
-        return Diagnosis((), (of_routes[0], BUSY_HOST), diagnosis.passing)
+        of_services = [symptom for symptom in diagnosis.counting if symptom.trouble is not None]
+        return Diagnosis(of_services, (of_routes[0], BUSY_HOST), diagnosis.passing)
     return diagnosis
 
 

@@ -72,6 +72,11 @@ class Services:
     unobservable: str = ""
     """Why the workers could not be seen at all."""
 
+    @property
+    def doubt_about_workers(self) -> str:
+        """Why it is not known whether all workers are back; empty if it is."""
+        return self.unobservable or next(iter(self.uncounted.values()), "")
+
     def standings(self) -> dict[str, Standing]:
         """Those of the services that came back in time, and of each worker with its queue."""
         standings = {name: standing_of(changes) for name, changes in self.changes.items() if name not in self.down}

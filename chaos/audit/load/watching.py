@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from chaos.audit.judging.observation import Host
-from reports.harm.baseline import Request
+from reports.harm.baseline import Baselines, Request
 from reports.harm.history import requests_by_route
-from reports.metrics import SLOW_S
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import REQUEST, read_history
@@ -24,25 +23,32 @@ class LoadWatch:
     def now_s(self) -> float:
         return boot_s() - self._run.start_boot_s
 
-    def requests(self) -> dict[str, list[Request]]:
-        """By route. One that is still under way counts with the time that it has taken, once that may be slow."""
+    def ended(self) -> dict[str, list[Request]]:
+        """The requests that have ended, by route."""
+        now_s = self.now_s()
+        return {route: [one for one in sent if one.ended_s <= now_s] for route, sent in self._requests().items()}
+
+    def decided(self, baselines: Baselines) -> tuple[dict[str, list[Request]], float]:
+        """The requests by route, and the time before which each has either ended or become slow.
+
+        Quick answers come in first, so the requests after that time would show a route as better than it is.
+        """
+        by_route = self._requests()
+        now_s = until_s = self.now_s()
+        for route, sent in by_route.items():
+            for index, request in enumerate(sent):
+                if request.ended_s <= now_s:
+                    continue
+                sent[index] = Request(request.sent_s, now_s - request.sent_s, None)
+                if route not in baselines.broken and not baselines.suffers(route, sent[index]):
+                    until_s = min(until_s, request.sent_s)
+        return by_route, until_s
+
+    def _requests(self) -> dict[str, list[Request]]:
         operations, _ = read_history(self._run.history)
         load = [operation for operation in operations if operation.op == REQUEST and not operation.is_final]
-        by_route = requests_by_route(load, round(self._run.start_boot_s * 1e9), self._redact)
-        now_s = self.now_s()
-        return {route: _as_of(now_s, requests) for route, requests in by_route.items()}
+        return requests_by_route(load, round(self._run.start_boot_s * 1e9), self._redact)
 
     def host(self, since_s: float) -> Host:
         """How busy the machine has been since a time."""
         return Host.of(read_host_samples(self._run.host), since_s, self.now_s())
-
-
-def _as_of(now_s: float, requests: list[Request]) -> list[Request]:
-    known = []
-    for request in requests:
-        waited_s = now_s - request.sent_s
-        if request.ended_s <= now_s:
-            known.append(request)
-        elif waited_s > SLOW_S:
-            known.append(Request(request.sent_s, waited_s, None))
-    return known

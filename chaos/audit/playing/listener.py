@@ -17,6 +17,7 @@ from chaos.audit.model.layout import Layout, Link
 from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.evidence import times_of_faults
 from loadgen.journey.verification import NotRestarted
+from reports.harm.baseline import Baselines
 from reports.rundir import Event
 
 WITHOUT_AFTERMATH = ("baseline", "restore", "upgrade", "surge-control")
@@ -59,7 +60,7 @@ class Listener:
         seen.injected_s, seen.healing_s = times_of_faults(self._faults)
         second = math.floor(seen.waited_s)
         if second != self._answer[0]:  # the model counts in whole seconds
-            seen.requests = load.requests()
+            seen.requests, seen.ended_s = load.decided(Baselines.of(self._layout.baseline))
             self._answer = second, not ending_of(self._experiment, self._layout, seen).symptoms()
         return self._answer[1]
 

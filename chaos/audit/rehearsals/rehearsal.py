@@ -100,7 +100,7 @@ class Rehearsal(ABC):
     def _begin(self, detail: str) -> None:
         """End the undisturbed time, whose requests are the baseline of all stages."""
         load = LoadWatch(self._records.run, self._sandbox.project.redact)
-        self._stages = Stages(self._sandbox, load, self._recovery_s)
+        self._stages = Stages(self._sandbox, load, self._layout, self._recovery_s)
         self._event("injecting")
         self._event("injected", detail)
 

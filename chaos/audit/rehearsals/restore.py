@@ -70,7 +70,8 @@ class Restore(Rehearsal):
             is_restored = self._restore(procedure.restore)
         self._event("healed")  # from here on, every acknowledged write must stay
         self._event("confirmed", "its steps were run")
-        if is_restored and self._come_back(trials, lost_s):
+        if is_restored:
+            self._come_back(trials, lost_s)
             self._compare_volumes(files_before, files_after)
 
     # The backup.
@@ -178,24 +179,23 @@ class Restore(Rehearsal):
         else:
             self._refuted(claim, error)
 
-    def _come_back(self, trials: Trials, lost_s: float) -> bool:
+    def _come_back(self, trials: Trials, lost_s: float) -> None:
         try:
             self._start()
             has_accounts = self._write_after_the_restore(trials)
         except Refuted as error:
             self._give_up("restore:service", error, may_lack_files=True)
-            return False
+            return
         took_s = boot_s() - lost_s
         try:
             # The load has lost its accounts too, which the final reads report.
             end = self._require_recovery(self._layout, judges_load=has_accounts)
         except Refuted as error:
             self._give_up("restore:service", error, may_lack_files=False)
-            return False
+            return
         why = f"the service was back {span(took_s)} after the loss of all data, from a backup of {self._size}"
         self._held_unless_in_doubt("restore:service", end, why)
         self._judge_time(took_s)
-        return True
 
     def _judge_time(self, took_s: float) -> None:
         limit_s = self._procedure.expect.back_within
@@ -227,7 +227,10 @@ class Restore(Rehearsal):
         return volumes.written_data(self._sandbox, self._layout) if self._layout.journeys_data else {}
 
     def _compare_volumes(self, before: Mapping[Place, Fingerprints], after: Mapping[Place, Fingerprints]) -> None:
+        running = self._sandbox.running()
         for place, files in before.items():
+            if place[0] not in running:
+                continue  # which is a finding
             claim = ":".join([VOLUME, *place])
             restored = volumes.same_files_now(self._sandbox, place, files)
             if reasons := list(volumes.differences(files, after.get(place, {}), restored)):

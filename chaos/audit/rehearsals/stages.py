@@ -19,6 +19,8 @@ from reports.harm.baseline import Baselines, between, total_of
 from reports.phrases import counted, span
 
 LOOK_S = 1.0
+STAGE_MIN_S = 5.0
+"""A release that fails some of its requests may answer the first few."""
 
 
 class StageEnd(NamedTuple):
@@ -34,16 +36,18 @@ class StageEnd(NamedTuple):
 
 
 class Stages:
-    """Judges the stages of one rehearsal by its game day's load, which until now has shown what is usual.
+    """Judges the stages of one rehearsal by its game day's load, which until now has shown what is usual in ``layout``.
 
     After each, the copy has ``recovery_s`` to recover.
     """
 
-    def __init__(self, sandbox: Sandbox, load: LoadWatch, recovery_s: float) -> None:
+    def __init__(self, sandbox: Sandbox, load: LoadWatch, layout: Layout, recovery_s: float) -> None:
         self._sandbox = sandbox
         self._load = load
         self._recovery_s = recovery_s
-        self._baselines = Baselines.of(load.requests())
+        self._first_layout = layout
+        self._usual = {route: sent for route, sent in load.ended().items() if sent}
+        self._first_baselines = Baselines.of(self._usual)
 
     def now_s(self) -> float:
         return self._load.now_s()
@@ -51,12 +55,14 @@ class Stages:
     def await_recovery(self, layout: Layout, *, judges_load: bool = True) -> StageEnd:
         """Wait until the routes, and the services and workers of a layout, are healthy. Nothing is restarted."""
         since_s = self._load.now_s()
+        baselines = self._baselines_of(layout) if judges_load else None
         is_hopeless = timekeeping.event()
         aftermath = Aftermath(self._sandbox, layout, self._recovery_s, is_hopeless.set)
         aftermath.begin(since_s)
         try:
-            for _ in self._sandbox.attempts(self._recovery_s, LOOK_S):
-                ending = self._ending(layout, since_s, judges_load)
+            self._sandbox.sleep(STAGE_MIN_S)
+            for _ in self._sandbox.attempts(self._recovery_s - STAGE_MIN_S, LOOK_S):
+                ending = self._ending(layout, since_s, baselines)
                 if is_hopeless.is_set() or not ending.symptoms():
                     break
             aftermath.add_to(ending.services)
@@ -64,10 +70,17 @@ class Stages:
             aftermath.abandon()
         return self._end_of(ending, layout)
 
-    def _ending(self, layout: Layout, since_s: float, judges_load: bool) -> Ending:
+    def _baselines_of(self, layout: Layout) -> Baselines:
+        """Discovery knows the routes that had not answered yet, and those that only another release has."""
+        usual = {**layout.baseline, **self._usual}
+        if layout is not self._first_layout:
+            usual |= {route: sent for route, sent in layout.baseline.items() if route in self._first_baselines.broken}
+        return Baselines.of(usual)
+
+    def _ending(self, layout: Layout, since_s: float, baselines: Baselines | None) -> Ending:
         services = Services(down=troubles_of(self._sandbox, layout, layout.services))
-        baselines = self._baselines if judges_load else None
-        return Ending(baselines, self._load.requests(), since_s, self._load.now_s(), LIMITS, services)
+        requests, until_s = self._load.decided(baselines or self._first_baselines)
+        return Ending(baselines, requests, since_s, until_s, LIMITS, services)
 
     def _end_of(self, ending: Ending, layout: Layout) -> StageEnd:
         reached = () if ending.baselines is None else layout.reached()
@@ -80,11 +93,10 @@ class Stages:
             symptom, ruling = diagnosis.open
             what = self._in_words(symptom, ending)
             return StageEnd(doubt=f"{what}; {ruling.advice}", excused=(*excused, *ruling.record(what)))
-        unseen = [ending.services.unobservable, *ending.services.uncounted.values()]
-        return StageEnd(doubt=next(filter(None, unseen), ""), excused=tuple(excused))
+        return StageEnd(doubt=ending.services.doubt_about_workers, excused=tuple(excused))
 
     def _in_words(self, symptom: Symptom, ending: Ending) -> str:
-        waited_s = max(ending.until_s, ending.services.watched_s) - ending.since_s
+        waited_s = self._load.now_s() - ending.since_s
         text = f"{symptom.clause} after {span(waited_s)}{symptom.detail}"
         if not symptom.error:
             return text
@@ -93,8 +105,8 @@ class Stages:
 
     def downtime_since(self, began_s: float) -> str:
         """How many of the load's requests have failed since a time, and for how long; empty if none has."""
-        requests = between(self._load.requests(), began_s, self._load.now_s())
-        tallies = self._baselines.tallies(requests)
+        requests = between(self._load.ended(), began_s, self._load.now_s())
+        tallies = self._first_baselines.tallies(requests)
         failed_s = [request.sent_s for route in tallies for request in requests[route] if request.error]
         if not failed_s:
             return ""

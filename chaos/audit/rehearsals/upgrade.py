@@ -7,6 +7,7 @@ the jobs run while the old release serves, then one replica of a service is repl
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from graphlib import TopologicalSorter
 
 from blackstart.errors import Deviation
@@ -14,6 +15,8 @@ from chaos.audit.copy.container import Container
 from chaos.audit.copy.older import have_same_files
 from chaos.audit.copy.project import declared_links, dependencies, replicas
 from chaos.audit.copy.release import Release
+from chaos.audit.copy.sandbox import START_S
+from chaos.audit.copy.startup import POLL_S
 from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Layout, Link
 from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal, Setting
@@ -21,8 +24,9 @@ from chaos.audit.rehearsals.stages import StageEnd
 from chaos.audit.restarts import Restarts
 from loadgen.journey.verification import NotRestarted
 from loadgen.workloads.journey import Written
-from reports.phrases import counted, listed
+from reports.phrases import counted, listed, span
 from reports.rehearsals import STOP
+from reports.rundir import CheckResult
 
 RECONNECT = "upgrade:reconnect"
 
@@ -80,6 +84,8 @@ class Upgrade(Rehearsal):
         """The services that were replaced since a stage was last judged, in that order, and when that began."""
         self._downtimes: list[str] = []
         """Those that no claim has reported yet."""
+        self._failure_on_new_stores: CheckResult | None = None
+        """That of the old release, before any job had run."""
 
     def _rehearse(self) -> None:
         self._trials = self._set_up_journeys()
@@ -112,6 +118,8 @@ class Upgrade(Rehearsal):
             end = self._settle(self._layout)
             new_writes = self._write_and_read()
         except Refuted as error:
+            if self._failure_on_new_stores is not None:  # a store with which neither release works is one cause
+                self.checks.remove(self._failure_on_new_stores)
             self._refuted("upgrade:new-release", error)
             return []
         changes = listed([f"{name} ({difference})" for name, difference in self._changed.items()])
@@ -123,15 +131,14 @@ class Upgrade(Rehearsal):
     def _go_back(self, new_writes: Sequence[Written]) -> None:
         self._note("rolling back")
         try:
-            self._turn_to(*self._old)
-            self._replace_stores()
-            self._run_jobs()
-            self._replace_the_rest()
+            self._deploy(*self._old)
             end = self._settle(self._layout)
             writes = self._write_and_read()
         except Refuted as error:
             self._refuted("upgrade:rollback", error)
             self.has_given_up = True
+            if new_writes:
+                self._return_for_the_final_reads()
             return
         if not new_writes:  # the data may never have been changed
             self._undecided("upgrade:rollback", "the new release has written nothing, so the rollback proves little")
@@ -140,7 +147,20 @@ class Upgrade(Rehearsal):
         self._held_unless_in_doubt("upgrade:rollback", end, works, len(writes))
         self._judge_data("upgrade:rollback-data", "the rollback", new_writes)
 
+    def _return_for_the_final_reads(self) -> None:
+        """Many projects promise no rollback, and still want to know whether their upgrade has kept every write."""
+        self._note("going to the new release again, to read the writes")
+        with suppress(Refuted):  # the final reads then fail, and leave that open
+            self._deploy(*self._new)
+
     # The stages. Each raises Refuted.
+
+    def _deploy(self, release: Release, layout: Layout) -> None:
+        """All stages in a row, without judging them."""
+        self._turn_to(release, layout)
+        self._replace_stores()
+        self._run_jobs()
+        self._replace_the_rest()
 
     def _turn_to(self, release: Release, layout: Layout) -> None:
         self._outdated = {name: found for name, found in self._sandbox.containers().items() if name in self._changed}
@@ -160,7 +180,8 @@ class Upgrade(Rehearsal):
             if stores:
                 end = self._settle(old_layout)
         except Refuted as error:
-            self._refuted(claim, error)
+            self._failure_on_new_stores = self._refutation(claim, error)
+            self.checks.append(self._failure_on_new_stores)
             self._run_jobs()
             return
         if self._run_jobs():
@@ -178,27 +199,45 @@ class Upgrade(Rehearsal):
         jobs = self._in_order(self._sandbox.project.services.keys() - self._layout.services.keys())
         for name in jobs:
             self._outdated.pop(name, None)
+            self._start_added(dependencies(self._sandbox.project.services[name]))
             self._replace(name, self._sandbox.containers().get(name, []))
             self._await_job(name)
         return jobs
 
     def _await_job(self, name: str) -> None:
-        while (container := self._sandbox.containers()[name][0]).is_running:
-            self._sandbox.sleep(0.25)
+        for _ in self._sandbox.attempts(START_S, POLL_S):
+            container = self._sandbox.containers()[name][0]
+            if not container.is_running:
+                break
+        else:
+            raise Refuted(f"the job {name} has not ended within {span(START_S)}", name)
         if container.exit_code:
             raise Refuted(f"the job {name} has ended with {container.exit_code}", name)
+
+    def _start_added(self, names: Collection[str]) -> None:
+        """Start those of some services that only the present release has, unless they need one that is outdated."""
+        for name in self._in_order(self._layout.services.keys() & set(names)):
+            up_to_date = self._sandbox.containers().keys() - self._outdated.keys()
+            is_added = name not in self._sandbox.containers()
+            if is_added and dependencies(self._sandbox.project.services[name]).keys() <= up_to_date:
+                self._replace(name, [])
 
     def _replace_one_replica_of_each(self, answering: Collection[str]) -> None:
         mixed = []
         for name in self._in_order(self._outdated):
-            has_replicas = len(self._outdated[name]) > 1 and replicas(self._sandbox.project.services[name]) > 1
+            outdated, wanted = self._outdated[name], replicas(self._sandbox.project.services[name])
+            has_replicas = len(outdated) > 1 and wanted > 1
             if has_replicas and self._sandbox.storage.mounts_by_replica(name):
                 # Compose would give the new replica the first one's.
                 self._undecided(
                     "upgrade:side-by-side", f"each replica of {name} has its own volume, so all are replaced"
                 )
             elif has_replicas:
-                self._replace(name, [self._outdated[name].pop(0)])
+                self._start_added(self._changed)
+                # With fewer replicas than before, a new one has room only once the surplus is gone too.
+                leaving = max(1, len(outdated) - wanted + 1)
+                self._outdated[name] = outdated[leaving:]
+                self._replace(name, outdated[:leaving])
                 mixed.append(name)
         if not mixed:
             return

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from operator import attrgetter
 
 from chaos.audit.copy.container import Container
 from chaos.audit.copy.sandbox import Sandbox
-from chaos.audit.data.files import EVER, File, written_files
+from chaos.audit.data.files import EVER, File, files_at
 from chaos.audit.model.layout import Layout, Place
 from chaos.machines.agent.host import HostError
 from reports.phrases import shortened
@@ -35,21 +36,35 @@ def written_data(sandbox: Sandbox, layout: Layout) -> dict[Place, Fingerprints]:
     covered.update(disk for name in stores for path in sandbox.storage.disks_of(name) for disk in disks_at(name, path))
     by_place = {}
     for name, (container, *_) in sandbox.running().items():
-        files = [file for file in written_files(sandbox, container, layer=False) if file.is_data]
-        for path in sorted({file.place for file in files}):
+        for path in _places_of(sandbox, container):
             disks = disks_at(name, path)
-            if covered.isdisjoint(disks):
+            if not covered.isdisjoint(disks):
+                continue
+            files = [file for file in files_at(sandbox, container, path, sandbox.reset_wall_s) if file.is_data]
+            if files:
                 covered.update(disks)  # one that several services mount counts for the first
-                by_place[name, path] = _fingerprints(sandbox, container, [one for one in files if one.place == path])
+                by_place[name, path] = _fingerprints(sandbox, container, files)
     return by_place
+
+
+def _places_of(sandbox: Sandbox, container: Container) -> Iterator[str]:
+    """The mounts that may have been written to. One that it can only read may be a job's, or another service's."""
+    listable = sandbox.mount_points(container)
+    for mount in container.mounts:
+        is_written = mount.is_writable or sandbox.storage.disks_at(container.service, mount.path)
+        if is_written and mount.path in listable and not mount.is_in_memory:
+            yield mount.path
 
 
 def same_files_now(sandbox: Sandbox, place: Place, earlier: Fingerprints) -> Fingerprints:
     """What a volume has now of the files that it had earlier."""
-    name, _ = place
+    name, path = place
     container = sandbox.containers()[name][0]
-    files = written_files(sandbox, container, EVER, layer=False)
-    return _fingerprints(sandbox, container, [file for file in files if file.path in earlier])
+    files = {file.path: file for file in files_at(sandbox, container, path, EVER) if file.path in earlier}
+    for unlisted in earlier.keys() - files.keys():  # the list of a large volume is cut off
+        with suppress(HostError):
+            files |= {file.path: file for file in files_at(sandbox, container, unlisted, EVER)}
+    return _fingerprints(sandbox, container, list(files.values()))
 
 
 def _fingerprints(sandbox: Sandbox, container: Container, files: list[File]) -> Fingerprints:

@@ -57,7 +57,7 @@ class MemorySandbox(Sandbox):
 
     # Starting and stopping.
 
-    def reset(self, commands, *, keeps_backup=False):
+    def _make_anew(self, commands, *, keeps_backup):
         self.remove_containers(list(self.engine.containers))
         self._disks.clear()
         if not keeps_backup:

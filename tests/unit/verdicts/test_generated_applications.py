@@ -9,6 +9,7 @@ import pytest
 from tests.helpers.applications import application
 from tests.helpers.applications.canary import under_a_canary
 from tests.helpers.applications.deployment import DRILL, FLAWS, Deployment, draw, sound_twin, with_flaw
+from tests.helpers.applications.programs import Shop, Web, Worker
 from tests.helpers.applications.whole import audit, drill, in_place
 from tests.helpers.applications.world import World
 from tests.helpers.in_process.verdicts import RANK
@@ -68,6 +69,29 @@ def test_no_accepted_label_but_its_own_lets_a_flaw_pass_however_short_the_budget
     worse = audit(flawed, seed, accepted, budget_s=budget_s)
     assert worse.verdict != "passed", (flawed, accepted, worse.headline)
     assert RANK[worse.verdict] <= RANK[better.verdict], (flawed, better.headline, worse.headline)
+
+
+class LosesAPage(Web):
+    def _page(self, path):
+        return (500, {}, "") if path == "/page/0" and self.has_lost_its_store else super()._page(path)
+
+
+class ExitsWithoutItsStore(Worker):
+    def run(self):
+        super().run()
+        return 1
+
+
+@pytest.mark.parametrize(
+    ("flaw", "worker"),
+    [("worker-dies", Worker), ("worker-dies", ExitsWithoutItsStore), ("one-route-stays-slow", Worker)],
+)
+def test_of_two_flaws_after_one_fault_neither_hides_the_other(flaw, worker):
+    deployment = with_flaw(Deployment(start_s=4.0), flaw)
+    alone = audit(deployment, shop=Shop.where(worker=worker))
+    both = audit(deployment, shop=Shop.where(web=LosesAPage, worker=worker))
+    assert labels_of(alone) == [FLAWS[flaw].label]
+    assert set(labels_of(both)) == {FLAWS[flaw].label, "recovery:db"}
 
 
 @pytest.mark.parametrize("flaw", ["", "loses", "drops"])

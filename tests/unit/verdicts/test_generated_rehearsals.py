@@ -1,14 +1,19 @@
 """The guards and controls of restores, upgrades and surges, on generated applications."""
 
+import itertools
+import math
 from dataclasses import replace
 
 import pytest
 
 from blackstart.errors import InputError
+from chaos.audit.copy.project import Project, normalized
 from chaos.playbook.rehearsals import BackupProcedure
+from reports.rundir.clock import boot_s
 from tests.helpers.applications.deployment import Deployment, with_flaw
-from tests.helpers.applications.programs import Database, Shop, Web
+from tests.helpers.applications.programs import Database, Migration, Shop, ShopProgram, Web
 from tests.helpers.applications.whole import Copies, audit
+from tests.helpers.memory.engine import NoAnswer
 
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 RESTORE, UPGRADE, SURGE = (Deployment(only=name) for name in ("restore", "upgrade", "surge"))
@@ -38,6 +43,18 @@ def with_backup(change):
             super().__init__(*arguments, **options)
             document = self.rehearsals.backup.model_dump(exclude_unset=True)
             self.rehearsals = self.rehearsals._replace(backup=BackupProcedure.model_validate(change(document)))
+
+    return Changed
+
+
+def with_services(change):
+    """A kind of deployment whose services ``change(services, release)`` edits."""
+
+    class Changed(Deployment):
+        def project(self, directory, release=2):
+            services = dict(super().project(directory, release).services)
+            change(services, release)
+            return Project("shop", directory, normalized({"services": services, "volumes": {}}))
 
     return Changed
 
@@ -116,6 +133,51 @@ def test_a_restore_is_held_to_its_time(limit, findings):
     assert findings_of(audit(replace(RESTORE, start_s=4.0), source=source)) == findings
 
 
+def with_steps(change):
+    return with_backup(lambda backup: {part: change(steps) for part, steps in backup.items()})
+
+
+WITHOUT_SETTINGS = with_steps(lambda steps: [step for step in steps if "settings" not in step["run"]])
+
+
+def test_an_accepted_worker_that_stays_down_hides_no_forgotten_volume():
+    deployment = with_flaw(replace(RESTORE, has_settings=True), "backup-forgets-the-workers-table")
+    result = audit(deployment, accepted=["restore:service"], source=WITHOUT_SETTINGS)
+    assert [gap.id for gap in result.gaps()] == ["untested:volume:web:/settings"]
+
+
+class WritesTheSettings(Migration):
+    def run(self):
+        if self.container.read("/settings/site") is None:
+            self.container.write("/settings/site", f"site{next(self.engine.numbers)}")
+        self.sleep(1)
+        return super().run()
+
+
+def test_a_volume_that_a_job_has_written_must_come_back():
+    kind = with_services(lambda services, release: services["migrate"].update(volumes=["settings:/settings"]))
+    deployment = kind(only="restore", has_migration=True, has_settings=True)
+    result = audit(deployment, shop=Shop.where(migrate=WritesTheSettings), source=WITHOUT_SETTINGS)
+    assert only_gap_of(result).id == "untested:volume:web:/settings"
+
+
+class LosesAPage(Web):
+    """The page needs a file that no backup has, and that only the very first start makes."""
+
+    def _page(self, path):
+        is_restored = self.container.disks["/backup"].files and self.container.read("/first") is None
+        return (500, {}, "") if is_restored else super()._page(path)
+
+    def run(self):
+        if not self.container.disks["/backup"].files:
+            self.container.write("/first", "yes")
+        return super().run()
+
+
+def test_a_route_that_stays_dead_after_a_restore_is_a_finding():
+    assert findings_of(audit(RESTORE, shop=Shop.where(web=LosesAPage))) == ["restore:service"]
+
+
 class WithoutShell(Copies):
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
@@ -154,6 +216,121 @@ def test_one_flaw_of_an_upgrade_has_one_label_and_passes_once_that_is_accepted(f
     assert audit(deployment, accepted=findings_of(result)).exit_code == 0
 
 
+def shop_whose_page(before, after):
+    """Its first page does one thing in the old release, and another in the new one on the old data.
+
+    Each is given the program, and returns an error status or None.
+    """
+
+    class Changing(Web):
+        def _page(self, path):
+            if path != "/page/0":
+                return super()._page(path)
+            is_upgraded = self.release == 2 and self.engine.of("db")[0].read("/data/old")
+            status = (after if is_upgraded else before)(self)
+            return (status, {}, "") if status else super()._page(path)
+
+    return Shop.where(web=Changing)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "label"),
+    [
+        (lambda web: web.sleep(2), lambda web: web.sleep(60), "upgrade:new-release"),
+        (lambda web: 404 if web.release == 1 else None, lambda web: 500, "upgrade:new-release"),
+        (lambda web: web.sleep(0.1), lambda web: web.sleep(0.4), "untested:upgrade:new-release"),
+    ],
+    ids=["a slow route hangs", "a new route fails", "a route is four times as slow"],
+)
+def test_each_route_of_the_new_release_is_judged_on_the_old_data(before, after, label):
+    result = audit(replace(UPGRADE, pages=3), shop=shop_whose_page(before, after))
+    assert [*findings_of(result), *(gap.id for gap in result.gaps())] == [label]
+
+
+def test_a_release_that_fails_every_eighth_request_does_not_pass_by_its_first_answers():
+    turns = itertools.count(1)
+    shop = shop_whose_page(lambda web: None, lambda web: None if next(turns) % 8 else 500)
+    assert audit(replace(UPGRADE, pages=3), shop=shop).verdict != "passed"
+
+
+class GarblesOldRows(Web):
+    def note_in(self, row, **options):
+        return "garbled" if self.release == 2 and row.endswith(";1") else super().note_in(row, **options)
+
+
+def test_a_release_that_cannot_read_the_old_rows_is_a_finding():
+    assert findings_of(audit(UPGRADE, shop=Shop.where(web=GarblesOldRows))) == ["upgrade:old-data"]
+
+
+class DeletesRows(Migration):
+    def _migrate(self, database):
+        files = database.container.disks["/data"].files
+        if self.release == 2 and "/old" in files:
+            for path in [path for path in files if path.startswith("/rows/")][4:10]:
+                del files[path]
+        super()._migrate(database)
+
+
+class RefusesANewerSchema(Web):
+    def run(self):
+        return 1 if int(self.engine.of("db")[0].read("/data/schema")) > self.release else super().run()
+
+
+def test_a_project_without_a_rollback_still_learns_of_lost_writes():
+    deployment, accepted = replace(UPGRADE, has_migration=True), ["upgrade:rollback"]
+    sound = audit(deployment, accepted=accepted, shop=Shop.where(web=RefusesANewerSchema))
+    flawed = audit(deployment, accepted=accepted, shop=Shop.where(web=RefusesANewerSchema, migrate=DeletesRows))
+    assert (sound.exit_code, flawed.exit_code, findings_of(flawed)) == (0, 1, ["upgrade:writes", "upgrade:rollback"])
+
+
+class NeverEnds(Migration):
+    def run(self):
+        return None if self.release == 2 and self.engine.of("db")[0].read("/data/old") else super().run()
+
+
+def test_a_migration_that_never_ends_is_a_finding():
+    (finding,) = audit(replace(UPGRADE, has_migration=True), shop=Shop.where(migrate=NeverEnds)).findings
+    assert (finding.id, "has not ended within" in finding.what) == ("upgrade:new-release", True)
+
+
+class RejectsUpgradedStores(Web):
+    def _on(self, database, work):
+        if database.release == 2 and database.container.read("/data/old"):
+            raise NoAnswer
+        return super()._on(database, work)
+
+
+def test_a_store_with_which_neither_release_works_has_one_label():
+    result = audit(replace(UPGRADE, upgrades_its_store=True), shop=Shop.where(web=RejectsUpgradedStores))
+    assert (findings_of(result), result.gaps()) == (["upgrade:new-release"], [])
+
+
+class Search(ShopProgram):
+    port = 9000
+
+
+class Searches(Web):
+    def handle(self, *request):
+        if self.release == 2 and self.engine.first_running("search") is None:
+            return 503, {}, ""
+        return super().handle(*request)
+
+
+def test_a_service_that_the_release_adds_starts_before_the_first_new_replica():
+    def add_search(services, release):
+        if release == 2:
+            services["search"] = {"image": "search:2", "expose": [Search.port]}
+            services["web"]["depends_on"]["search"] = {"condition": "service_started"}
+
+    deployment = with_services(add_search)(only="upgrade", replicas=2)
+    assert audit(deployment, shop=Shop.where(web=Searches, search=Search)).exit_code == 0
+
+
+def test_both_releases_meet_also_if_the_new_one_has_fewer_replicas():
+    kind = with_services(lambda services, release: services["web"].update(deploy={"replicas": 4 - release}))
+    assert "upgrade:side-by-side" in findings_of(audit(kind(only="upgrade", flaw="old-release-cannot-read-new-rows")))
+
+
 class IgnoresItsStop(Web):
     heeds_its_stop = False
 
@@ -186,3 +363,19 @@ def test_a_surge_in_which_nothing_became_slow_is_a_gap():
 )
 def test_a_crowded_host_excuses_only_what_a_lack_of_processors_explains(flaw, verdict):
     assert audit(with_flaw(replace(SURGE, is_host_busy=True), flaw)).verdict == verdict
+
+
+class WearsOut(Web):
+    """With little processor time, it fails after a while under any load."""
+
+    limited_s = math.inf
+
+    def handle(self, *request):
+        if self.container.processor_share < 1:
+            self.limited_s = min(self.limited_s, boot_s())
+        return (503, {}, "") if boot_s() > self.limited_s + 30 else super().handle(*request)
+
+
+def test_what_the_same_load_does_without_a_surge_is_no_finding_of_the_surge():
+    gap = only_gap_of(audit(SURGE, shop=Shop.where(web=WearsOut)))
+    assert "even without a surge" in gap.why

@@ -175,6 +175,8 @@ class Outcome(msgspec.Struct, kw_only=True):
 
     @property
     def recovery(self) -> str:
+        if "stage" in self.evidence:
+            return "–"  # a restore or an upgrade has several times, which its notes give
         if self.recovery_s is not None:
             return f"{self.recovery_s:.1f} s"
         return "never" if self.is_final else f"not in {self.waited_s:g} s"

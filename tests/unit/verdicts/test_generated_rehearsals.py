@@ -206,6 +206,7 @@ def test_requests_that_fail_while_the_store_and_the_only_replica_are_replaced_ar
     result = audit(replace(UPGRADE, upgrades_its_store=True, start_s=4.0))
     assert result.exit_code == 0
     assert "replacing db meant a downtime of" in notes_of(result)
+    assert result.experiments[0].recovery == "–"
 
 
 @pytest.mark.parametrize("flaw", ["migration-drops-a-column", "never-reconnects-to-a-new-store"])

@@ -356,7 +356,8 @@ def all_there(acknowledged: int, counts: Mapping[str, int]) -> str:
     if counts[UNLISTED] == acknowledged:
         return f"{there} (duplicates are untested: nothing lists them)"
     if counts[UNLISTED]:
-        return f"{there} (the list lacks {counts[UNLISTED]:,} of them, whose duplicates are untested: check its paging)"
+        advice = "give each journey a 'list' with all its pages"
+        return f"{there} (no list has {counts[UNLISTED]:,} of them, whose duplicates are untested: {advice})"
     return there if replaced else f"{there} exactly once"
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -11,7 +11,9 @@ from chaos.audit.auditing import surge
 from chaos.audit.data.workers import ASKS_WITHIN_S
 from chaos.audit.discovery.survey import Discovery
 from chaos.audit.judging.rehearsals import Examination, of_checks, of_surge
-from chaos.audit.model.layout import Layout, Service
+from chaos.audit.load.requesting import await_load, errors_at
+from chaos.audit.load.traffic import ROUTES_MAX
+from chaos.audit.model.layout import Layout, Service, Traffic
 from chaos.audit.planning.series import SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals.upgrade import changed_services
@@ -41,18 +43,31 @@ def on_older_release(runner: Runner) -> Iterator[Runner]:
     sandbox = runner.sandbox
     assert sandbox.older is not None
     if not changed_services(sandbox.older, sandbox.newer):
-        raise Deviation("both releases have the same images, settings and files")
+        raise Deviation("both releases have the same images, settings and files; name an earlier one in --from")
     older = Runner(sandbox, runner.directory, runner.timeout_s, newer=runner.layout)
     sandbox.use(sandbox.older)
     try:
         Discovery(older).identify()
         older.layout = _like(runner.layout, older.layout.services)
+        older.layout.traffic = _with_working(older, runner.layout.spare_urls)
         idle = older.idle_workers(ASKS_WITHIN_S)  # they may have been no workers yet
         older.layout.consumers -= idle
         older.layout.pollers -= idle
         yield older
     finally:
         sandbox.use(sandbox.newer)
+
+
+def _with_working(older: Runner, spare_urls: Sequence[str]) -> Traffic:
+    """The older release's load, with those of some further URLs that work there."""
+    traffic = older.layout.traffic
+    reachable = [url for url in spare_urls if host_and_port(url)[1] in traffic.ports]
+    if not reachable:
+        return traffic
+    await_load(older.sandbox, replace(traffic, urls=()))
+    errors = errors_at(older.sandbox, traffic, reachable)
+    urls = dict.fromkeys([*traffic.urls, *(url for url in reachable if url not in errors)])
+    return replace(traffic, urls=tuple(urls)[:ROUTES_MAX])
 
 
 def _like(newer: Layout, services: Mapping[str, Service]) -> Layout:

@@ -29,7 +29,6 @@ from chaos.audit.planning import gaps
 from chaos.audit.planning.series import Experiment, refuse_unmatched, selected, series
 from chaos.audit.playing.evidence import processors
 from chaos.audit.playing.runner import Runner
-from chaos.audit.rehearsals.remains import remains_of
 from chaos.audit.rehearsals.steps import refuse_steps_without_shell
 from chaos.engine.stop import StopRequest
 from reports.audit.result import Audit, Finding, Untested
@@ -81,7 +80,6 @@ def discovered(
     with source.first_copy() as sandbox:
         if (backup := source.rehearsals.backup) is not None:  # now, since discovery takes minutes
             refuse_steps_without_shell(sandbox, backup)
-            remains_of(sandbox.project, backup.keep)
         runner = Runner(sandbox, directory, timeout_s)
         discovery = Discovery(runner)
         discovery.run(traffic)

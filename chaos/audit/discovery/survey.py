@@ -174,6 +174,7 @@ class Discovery:
             reach.measure_idle()
         layout.idle = reach.idle
         self._choose_routes([*finder.entries, *finder.candidates], reach, self._measure_journeys(trials, reach))
+        layout.spare_urls = [*finder.broken, *layout.spare_urls]
 
     def _measure_journeys(self, trials: Trials, reach: Reach) -> float:
         """Returns the time that one write of each takes, with one request for each page in their session."""
@@ -207,6 +208,8 @@ class Discovery:
         layout.health_routes = {route for route, url in routes.items() if url in health_urls}
         round_s = journeys_s + sum(uses[url].took_s for url in layout.traffic.urls)
         layout.route_rate = choosing.route_rate(round_s, has_journeys=bool(traffic.journeys))
+        unused = [one.url for one in candidates if one.source == "page" and one not in chosen]
+        layout.spare_urls = choosing.spare(unused, uses, layout.route_rate)
 
     def _play_baseline(self) -> None:
         """A route of the audit's own choice may fail under load, as at a rate limit. The load then goes without it."""

@@ -15,11 +15,11 @@ from typing import NamedTuple
 from chaos.audit.judging.errors import errors_of, is_timeout
 from chaos.audit.judging.observation import TAIL_S, Services
 from chaos.systems.troubles import Cause, Trouble
-from reports.harm.baseline import WHOLE_LOAD, Baselines, Request, Requests, Tally, between, total_of
+from reports.harm.baseline import WHOLE_LOAD, Baselines, Request, Requests, Tally, between, percentile_s, total_of
 from reports.harm.course import State
 from reports.harm.limits import Limits, Severity, latest_requests
 from reports.harm.recovery import Assessment, assess
-from reports.phrases import shortened, whole_percent
+from reports.phrases import latency, shortened, whole_percent
 
 
 class Sign(Enum):
@@ -53,13 +53,16 @@ class Symptom(NamedTuple):
     """That of a service."""
     error: str = ""
     """The most frequent one of routes that fail."""
+    times: str = ""
+    """The present and the usual median of a route that is slow."""
 
     @property
     def detail(self) -> str:
         """What follows the clause in a sentence."""
         if self.trouble is not None:
             return f": {self.trouble.text}"
-        return f" ({self.error})" if self.error else ""
+        remark = self.error or self.times
+        return f" ({remark})" if remark else ""
 
 
 @dataclass(frozen=True)
@@ -180,7 +183,10 @@ class Ending:
         return Symptom(sign, routes, f"requests for {shortened(routes)} still fail", error=mode(errors))
 
     def _overloaded(self, sign: Sign, routes: tuple[str, ...]) -> Symptom:
-        return Symptom(sign, routes, f"requests for {shortened(routes)} still take over five times as long")
+        assert self.baselines is not None
+        now_s, usual_s = percentile_s(self.latest(routes[0]), 0.5), self.baselines.of_route(routes[0]).median_s
+        clause = f"requests for {shortened(routes)} still take over five times as long"
+        return Symptom(sign, routes, clause, times=f"{latency(1000 * now_s)} instead of {latency(1000 * usual_s)}")
 
     def _mild(self, sign: Sign, routes: tuple[str, ...]) -> Symptom:
         tally = self.latest_tally(list(self.requests) if routes == (WHOLE_LOAD,) else routes)

@@ -85,7 +85,8 @@ def of_checks(experiment: Experiment, seen: Observation, layout: Layout) -> Exam
     if seen.journey is not None:
         checks.append(_of_the_load(experiment, seen.journey))
         outcome.evidence["write"] = seen.journey.looked_at
-        outcome.excused += seen.journey.excused
+        if seen.journey.result != "unknown":
+            outcome.excused += seen.journey.excused
     not_held = {check.name for check in checks if check.result != "ok"}
     held = []
     for check in checks:

@@ -59,15 +59,19 @@ class Browser:
         self._ports = orders.ports.keys()
         self._own_names = {name.lower() for name in (*own_names, *orders.aliases)}
         self._answers: dict[str, Answer | None] = {}
+        self.broken_links: list[str] = []
+        """Those of :meth:`linked_from` that have got a server error, or no answer."""
 
     def get(self, url: str) -> Answer | None:
         """The response, if it is no error."""
+        answer = self._response_to(url)
+        return answer if answer is not None and answer.status < 400 else None
+
+    def _response_to(self, url: str) -> Answer | None:
         if url not in self._answers:
             self._answers[url] = None
             with suppress(Failed):
-                answer = self._site.send(Outgoing("GET", url, {}))
-                if answer.status < 400:
-                    self._answers[url] = answer
+                self._answers[url] = self._site.send(Outgoing("GET", url, {}))
         return self._answers[url]
 
     def answers(self, url: str) -> bool:
@@ -103,7 +107,10 @@ class Browser:
                     continue
                 tried.add(link)
                 target = self.end_of_redirects(link)
-                if self.get(target) is not None and target not in pages:
+                answer = self._response_to(target)
+                if answer is None or answer.status >= 500:
+                    self.broken_links.append(target)
+                elif answer.status < 400 and target not in pages:
                     pages.append(target)
         return pages[len(urls) :]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import accumulate
 from typing import Literal, NamedTuple
 
 from chaos.audit.load.browsing import origin_of
@@ -43,6 +44,13 @@ def chosen(
             served.add(origin_of(url))
     more = [page for page in pages if page.url not in taken]
     return [*taken.values(), *more[:PAGES_MORE]]
+
+
+def spare(urls: Sequence[str], uses: Mapping[str, Use], rate: float) -> list[str]:
+    """The quickest of some URLs, as far as the application can bear them at a rate beside the chosen ones."""
+    quickest = sorted(urls, key=lambda url: uses[url].took_s)
+    rounds_s = accumulate(uses[url].took_s for url in quickest)
+    return [url for url, round_s in zip(quickest, rounds_s, strict=True) if round_s * rate <= BUSY_SHARE]
 
 
 def _of(candidates: Sequence[Candidate], source: str) -> list[Candidate]:

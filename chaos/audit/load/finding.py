@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from blackstart.errors import InputError
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import PATIENCE_S
+from chaos.audit.judging.errors import is_client_error
 from chaos.audit.load import entries
 from chaos.audit.load.browsing import Browser, is_repeatable, origin_of, without_query
 from chaos.audit.load.choosing import Candidate
@@ -20,7 +21,7 @@ from chaos.audit.planning.gaps import NEEDS_A_LOGIN, Gap, of_route
 from loadgen.journey.generators.specification import Specification
 from loadgen.ports import host_and_port
 from loadgen.urls import routes_of
-from reports.phrases import counted
+from reports.phrases import counted, shortened
 
 LOCAL_URL = re.compile(r"(?:(https?)://)?(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[\w./~-]*)")
 """In the command of a health check."""
@@ -44,6 +45,8 @@ class RouteFinder:
         self.gaps: list[Gap] = []
         self.refused: dict[str, Gap] = {}
         """The URLs that ask for a login, each with its gap."""
+        self.broken: list[str] = []
+        """The URLs that were named or found, and fail by the server's fault."""
         self._sandbox = sandbox
         self._services = services
         self._running = sandbox.running()
@@ -142,6 +145,7 @@ class RouteFinder:
         self.entries = [Candidate(url, "entry") for url in ends if url not in self.traffic.urls]
 
     def _note_broken(self, errors: dict[str, str], urls: list[str]) -> None:
+        self.broken += _of_the_server(errors)
         for route, url in routes_of(urls).items():
             if url not in errors:
                 continue
@@ -165,12 +169,19 @@ class RouteFinder:
                     self._add_specification(specification, origin)
                 health_urls += [origin + path for path in HEALTH_PATHS]
             self.candidates += [Candidate(url, "page") for url in browser.linked_from(pages)]
+            self._note_broken_links(browser.broken_links)
         self.candidates += [Candidate(url, "health") for url in dict.fromkeys(health_urls) if browser.answers(url)]
         # An API often has nothing at its root. That is no gap if something else works there.
         served = {
             origin_of(url) for url in (self.traffic.host, *pages, *(candidate.url for candidate in self.candidates))
         }
         self._note_broken({url: why for url, why in errors.items() if origin_of(url) not in served}, self._roots)
+
+    def _note_broken_links(self, urls: list[str]) -> None:
+        self.broken += urls
+        if urls:
+            why = f"links lead to {shortened(list(routes_of(urls)))}, which failed without any fault"
+            self.gaps.append(Gap("links", why, is_optional=True))
 
     def _health_urls(self) -> list[str]:
         urls = []
@@ -194,9 +205,15 @@ class RouteFinder:
             urls = [url for url in urls if is_repeatable(url) and not urlsplit(url).query][:OF_A_SPECIFICATION_MAX]
             errors = errors_at(self._sandbox, self.traffic, urls)
             self.candidates += [Candidate(url, "page") for url in urls if url not in errors]
+            self.broken += _of_the_server(errors)
             if generates:
                 # Without paths of their own, so that one which does not work leaves no route untested.
                 self.traffic = replace(found, urls=(), generated=dict.fromkeys(found.generated, ()))
             if unused := len(gaps) - len(guessed) + len(errors):
                 why = f"{counted(unused, 'operation')} of the OpenAPI file at {origin} cannot be used without help"
                 self.gaps.append(Gap("openapi", f"{why}; --openapi says why", is_optional=True))
+
+
+def _of_the_server(errors: dict[str, str]) -> list[str]:
+    """The URLs whose error is no client error. A release may remove a route, or put it behind a login, on purpose."""
+    return [url for url, error in errors.items() if not is_client_error(error)]

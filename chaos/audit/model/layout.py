@@ -208,6 +208,8 @@ class Layout:
     """How many replicas and consumers of each worker take jobs without a fault."""
     pages: Sequence[str] = ()
     """The URLs that answer without a redirect when there is no fault."""
+    spare_urls: Sequence[str] = ()
+    """Those that the load leaves out, because they fail or show no further link. An upgrade may break any route."""
     undeclared: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By service, the data that lies outside the declared volumes: a store's directory, or SQLite files."""
     monitoring: Monitoring | None = None

@@ -16,6 +16,9 @@ from blackstart.errors import InputError
 from chaos.audit.copy.project import Project
 from reports.phrases import counted, listed
 
+NAMED_MAX = 3
+"""Of one mount. More paths are only counted."""
+
 
 class Remains(NamedTuple):
     """What is left of the sources of a project's bind mounts."""
@@ -34,9 +37,11 @@ class Remains(NamedTuple):
     def in_words(self) -> str:
         """A clause on what has survived and what has not; empty for a project without bind mounts."""
         kept = list(map(self._named, self.whole))
-        kept += [
-            f"{counted(len(paths), 'path')} of {self._named(source)}" for source, paths in self.reduced.items() if paths
-        ]
+        for source, paths in self.reduced.items():
+            if len(paths) > NAMED_MAX:
+                kept.append(f"{counted(len(paths), 'path')} of {self._named(source)}")
+            else:
+                kept += [self._named(os.path.join(source, path)) for path in paths]
         emptied = [self._named(source) for source, paths in self.reduced.items() if not paths]
         clauses = [f"{listed(kept)} survived"] if kept else []
         clauses += [f"nothing of {listed(emptied)} survived"] if emptied else []
@@ -51,13 +56,15 @@ class Remains(NamedTuple):
 def remains_of(project: Project, keep: Sequence[str]) -> Remains:
     """``keep`` are further paths that survive, relative to the project.
 
-    Raises :class:`InputError` if one is in no mount."""
+    Raises :class:`InputError` if one is in no mount, or does not exist."""
     directory = project.directory.resolve()
     writable = dict(_sources_of(project))
     kept = [Path(os.path.realpath(directory / path)) for path in keep]
     for written, path in zip(keep, kept, strict=True):
         if not any(path.is_relative_to(source) or Path(source).is_relative_to(path) for source in writable):
             raise InputError(f"keep: {written} is in no bind mount", hint="Write it as in the Compose file: ./config.")
+        if _is_missing(path):
+            raise InputError(f"keep: {written} does not exist", hint=f"Paths begin at {directory}.")
     repository = _repository_of(directory) if writable else None
     whole, reduced = [], {}
     for source, is_writable in writable.items():
@@ -77,6 +84,14 @@ def _sources_of(project: Project) -> Iterator[tuple[str, bool]]:
     writable = {mount["source"] for mount in binds if not mount.get("read_only")}
     for mount in binds:
         yield mount["source"], any(map(Path(mount["source"]).is_relative_to, writable))
+
+
+def _is_missing(path: Path) -> bool:
+    try:
+        path.stat()
+    except OSError as error:
+        return not isinstance(error, PermissionError)  # the copy is made with more rights
+    return False
 
 
 def _has_content(source: str) -> bool:

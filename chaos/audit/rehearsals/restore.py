@@ -14,6 +14,7 @@ from rich import filesize
 from blackstart.errors import Deviation
 from chaos.audit.copy.container import each_container
 from chaos.audit.copy.release import Release
+from chaos.audit.judging.explanations import alarming_lines
 from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Place
 from chaos.audit.rehearsals import volumes
@@ -159,7 +160,10 @@ class Restore(Rehearsal):
             mounts = [mount for name in project.services for mount in self._remains.reduced_mounts_of(project, name)]
         sources = listed(list(dict.fromkeys(mounts)))
         advice = "name what a new machine would get in 'keep' of the backup file, or restore it in a step"
-        return f"the project does not work without the files of {sources} that a fresh checkout lacks; {advice}"
+        lacks = f"the project does not work without the files of {sources} that a fresh checkout lacks"
+        if failure.service in self._sandbox.containers():
+            lacks += "".join(f" ({line})" for line in alarming_lines(self._sandbox.output(failure.service))[-1:])
+        return f"{lacks}; {advice}"
 
     # The restore.
 

@@ -143,7 +143,7 @@ class Upgrade(Rehearsal):
         if not new_writes:  # the data may never have been changed
             self._undecided("upgrade:rollback", "the new release has written nothing, so the rollback proves little")
             return
-        works = self._with_downtimes("the rollback has started, and takes writes")
+        works = self._with_downtimes("after the rollback, the old release takes writes")
         self._held_unless_in_doubt("upgrade:rollback", end, works, len(writes))
         self._judge_data("upgrade:rollback-data", "the rollback", new_writes)
 

@@ -22,6 +22,7 @@ from chaos.audit.discovery.expectation import expected
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.rehearsals import Rehearsals, read_backup
 from chaos.audit.planning.series import refuse_inconceivable
+from chaos.audit.rehearsals.remains import remains_of
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import (
@@ -126,6 +127,8 @@ def audit(
     refuse_inconceivable(list(subject.project.services), only, rehearsals)
     if (backup or older) and not (traffic.journeys or openapi):
         raise InputError("only a journey can judge a restore or an upgrade", hint="Give one with --journey.")
+    if rehearsals.backup is not None:
+        remains_of(subject.project, rehearsals.backup.keep)  # to refuse a wrong path at once
     if dry:
         _show_plan(subject, traffic, only, limits, as_json=as_json)
         return

@@ -103,6 +103,8 @@ def test_the_backup_file_can_keep_more(checkout):
     assert left_of(checkout, "config", keep=["config/secret.key"]) == ["deep/more.ini", "secret.key", "site.ini"]
     with pytest.raises(InputError, match="dat is in no bind mount"):
         left_of(checkout, "data", keep=["dat"])
+    with pytest.raises(InputError, match=r"config/secret\.pem does not exist"):
+        left_of(checkout, "config", keep=["config/secret.pem"])
 
 
 def test_the_report_names_the_mounts_as_the_user_does(checkout):
@@ -111,6 +113,7 @@ def test_the_report_names_the_mounts_as_the_user_does(checkout):
     assert remains.in_words() == "of the bind mounts, ./code and 5 paths of ./ survived, and nothing of ./data survived"
     assert [remains.reduced_mounts_of(project, name) for name in ("s0", "s2", "")] == [[], ["./data"], []]
     assert remains_of(project_with(checkout, "missing"), ()).in_words() == ""
+    assert "./config/secret.key" in remains_of(project_with(checkout, "config"), ["config/secret.key"]).in_words()
 
 
 def test_a_read_only_mount_is_copied_only_if_it_loses_something(checkout, tmp_path):

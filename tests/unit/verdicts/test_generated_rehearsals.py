@@ -93,7 +93,10 @@ def test_a_copy_that_does_not_work_on_empty_volumes_cannot_show_that_the_data_is
 
 class NeedsItsKey(Web):
     def run(self):
-        return 1 if self.container.read("/config/key") is None else super().run()
+        if self.container.read("/config/key") is not None:
+            return super().run()
+        self.container.print("error: no such file: /config/key")
+        return 1
 
 
 KEYLESS = with_flaw(RESTORE, "backup-forgets-the-key")
@@ -102,8 +105,7 @@ KEYLESS = with_flaw(RESTORE, "backup-forgets-the-key")
 def test_a_service_that_cannot_start_without_an_emptied_mount_is_a_gap_that_names_the_field():
     gap = only_gap_of(audit(KEYLESS, shop=Shop.where(web=NeedsItsKey)))
     assert gap.id == "untested:restore:service"
-    assert "./config" in gap.why
-    assert "'keep'" in gap.why
+    assert all(part in gap.why for part in ("./config", "no such file: /config/key", "'keep'"))
 
 
 def test_what_the_backup_file_keeps_survives_and_is_listed():
@@ -246,6 +248,24 @@ def shop_whose_page(before, after):
 def test_each_route_of_the_new_release_is_judged_on_the_old_data(before, after, label):
     result = audit(replace(UPGRADE, pages=3), shop=shop_whose_page(before, after))
     assert [*findings_of(result), *(gap.id for gap in result.gaps())] == [label]
+
+
+@pytest.mark.parametrize("is_linked", [True, False], ids=["linked", "named"])
+def test_a_route_that_the_new_release_breaks_even_on_new_data_is_a_finding(is_linked):
+    shop = shop_whose_page(lambda web: 500 if web.release == 2 else None, lambda web: 500)
+    result = audit(replace(UPGRADE, pages=3, broken_pages=int(is_linked)), shop=shop)
+    assert findings_of(result) == ["upgrade:new-release"]
+
+
+def test_a_linked_route_that_fails_in_both_releases_is_only_listed():
+    result = audit(replace(UPGRADE, pages=3, broken_pages=1), shop=shop_whose_page(lambda web: 500, lambda web: 500))
+    assert (result.exit_code, "untested:links" in [gap.id for gap in result.untested]) == (0, True)
+
+
+def test_an_upgrade_also_requests_the_linked_routes_that_other_experiments_can_do_without():
+    deployment = replace(with_flaw(UPGRADE, "new-release-breaks-one-route"), broken_pages=1)
+    result = audit(deployment)
+    assert ("GET /page/5" in result.routes, findings_of(result)) == (False, ["upgrade:new-release"])
 
 
 def test_a_release_that_fails_every_eighth_request_does_not_pass_by_its_first_answers():

@@ -69,6 +69,11 @@ class QueueingApplication(Application):
         finally:
             self.is_working = False
 
+    def _save(self, note):
+        if "writes" in SERVING.get().shop.broken:
+            raise StoreDown
+        return super()._save(note)
+
 
 class ShopProgram(Program):
     def __init__(self, container, shop, release):
@@ -281,8 +286,6 @@ class Web(ShopProgram):
         return work(database)
 
     def save(self, note, key):
-        if "writes" in self.shop.broken:
-            raise StoreDown
         if self.deployment.uploads:
             self._save_upload(note)
         row = f"{note};{self.container.read('/config/key') or ''};{self.release}"

@@ -18,6 +18,7 @@ from chaos.audit.model.layout import Layout
 from chaos.audit.planning.effects import LIMITS, LIMITS_AFTER_A_SURGE, LIMITS_UNDER_WRITES, can_hang, is_cache_outage
 from chaos.audit.planning.series import RECREATE, SILENT, Experiment
 from chaos.systems.troubles import Cause
+from loadgen.urls import routes_of
 from reports.audit.result import WITHOUT_FAULT, Cell, Untested
 from reports.checkers.application_writes import DISAGREEING, DOUBTS
 from reports.harm.baseline import Baselines, between
@@ -77,7 +78,10 @@ class Analysis:
         self._waited_in_full = seen.services.is_final or seen.waited_s >= recovery_s
         self._ending = ending_of(experiment, layout, seen)
         usual_s = layout.usual_s
-        self._routes = {name: Route(name, usual_s[name], seen, timeout_s) for name in self._ending.requests}
+        self._routes: dict[str, Route] = {}
+        for name in self._ending.requests:
+            is_of_a_journey = bool(layout.traffic.journeys) and name not in routes_of(list(layout.traffic.urls))
+            self._routes[name] = Route(name, usual_s[name], seen, timeout_s, may_poll=is_of_a_journey)
         self.cells: dict[str, Cell] = {}
         if not experiment.writes:
             self.cells = {name: route.cell(can_hang=self._can_hang(name)) for name, route in self._routes.items()}

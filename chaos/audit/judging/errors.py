@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from reports.harm.baseline import Request
 from reports.rundir.history import UNANSWERED
 
+TIMEOUT = re.compile(rf"(^|: )({UNANSWERED}$|TimeoutError)")
 REFUSAL = re.compile(r"HTTP 429|\blogin: .*HTTP [234]\d\d")
 
 
@@ -16,8 +17,8 @@ def errors_of(requests: Sequence[Request]) -> list[str]:
 
 
 def is_timeout(error: str) -> bool:
-    """Whether it is the load's own time limit, for the answer or for a connection."""
-    return error == UNANSWERED or error.startswith("TimeoutError")
+    """Whether it is the load's own time limit, for the answer or for a connection. A journey names its step first."""
+    return TIMEOUT.search(error) is not None
 
 
 def is_refusal(error: str) -> bool:

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from math import inf
 from statistics import median, mode
 
-from chaos.audit.judging.errors import errors_of
+from chaos.audit.judging.errors import errors_of, is_timeout
 from chaos.audit.judging.observation import TAIL_S, Observation
 from chaos.audit.planning.effects import LIMITS
 from reports.audit.result import Cell
@@ -82,11 +82,13 @@ class Waiting(Enum):
 class Route:
     """Judges one HTTP route by its requests during a fault: whether it hung, timed out, failed or was slow.
 
-    A request hangs if it is unanswered for ``timeout_s``.
+    A request hangs if it is unanswered for ``timeout_s``. If it ``may_poll``, as a journey does that waits for a job,
+    what counts as one request can be many that were all answered.
     """
 
-    def __init__(self, name: str, usual_s: float, seen: Observation, timeout_s: float) -> None:
+    def __init__(self, name: str, usual_s: float, seen: Observation, timeout_s: float, *, may_poll: bool) -> None:
         self._seen, self._timeout_s = seen, timeout_s
+        self._may_poll = may_poll
         self.requests = seen.requests.get(name, [])
         before_s = [request.took_s for request in self.requests if request.ended_s < seen.injected_s]
         self._usual_s = max(usual_s, median(before_s or [0.0]))
@@ -105,7 +107,7 @@ class Route:
         if hung is not None:
             return Waiting.QUEUED if self._queued(hung) else Waiting.HUNG
         released = next(filter(self._released, self.during), None)
-        if released is None or self._timed_out_before(released):
+        if released is None or self._timed_out_before(released) or self._has_polled_for_long():
             return Waiting.ENDED
         return Waiting.RELEASED
 
@@ -115,11 +117,21 @@ class Route:
         return felt and self.waiting() is Waiting.ENDED
 
     def _hung(self, request: Request) -> bool:
+        if self._was_answered_in_parts(request):
+            return False
         return min(request.took_s, self._seen.healing_s - request.sent_s) >= self._timeout_s
+
+    def _was_answered_in_parts(self, request: Request) -> bool:
+        return self._may_poll and request.took_s >= self._timeout_s and not is_timeout(request.error or "")
 
     def _released(self, request: Request) -> bool:
         waited_s = self._seen.healing_s - request.sent_s
         return request.ended_s >= self._seen.healing_s and waited_s > max(STUCK_S, self._slow_s)
+
+    def _has_polled_for_long(self) -> bool:
+        """A write's last part may have hung until the fault ended, but not for two timeouts."""
+        polled = filter(self._was_answered_in_parts, self.during)
+        return any(min(one.ended_s, self._seen.healing_s) - one.sent_s >= 2 * self._timeout_s for one in polled)
 
     def _queued(self, hung: Request) -> bool:
         """Whether an earlier request of this route, which was answered in time, explains half of the wait."""

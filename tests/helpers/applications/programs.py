@@ -37,7 +37,7 @@ class Shop:
             for release in (1, 2):
                 self.programs[f"{name}:{release}"] = _maker(program, self, release)
         self._new_application = application or QueueingApplication
-        self.application = None
+        self.application = self.data = None
         self.broken = set()
         """What a drill's fault has broken."""
 
@@ -46,8 +46,9 @@ class Shop:
         """Makes shops with another class for the ``application``, or for the programs of some images."""
         return partial(cls, **classes)
 
-    def begin_anew(self):
-        """Its queue of jobs, its carts and its cache go with the data."""
+    def begin_anew(self, data):
+        """Its queue of jobs, its carts and its cache go with the database's disk."""
+        self.data = data
         self.application = self._new_application(self.deployment.traits, Store(), {}, timekeeping.wall_s)
 
 
@@ -90,8 +91,9 @@ class Database(ShopProgram):
         super().__init__(container, shop, release)
         self.start_s = shop.deployment.start_s
         self._disk = container.disks["/data"]
+        if shop.data is not self._disk:
+            shop.begin_anew(self._disk)
         if not self._disk.files:
-            shop.begin_anew()
             for path, content in {"schema": "0", "jobs": "none", "rows/1": "an earlier order;;1"}.items():
                 container.write(f"/data/{path}", content)
 

@@ -71,6 +71,12 @@ def test_no_accepted_label_but_its_own_lets_a_flaw_pass_however_short_the_budget
     assert RANK[worse.verdict] <= RANK[better.verdict], (flawed, better.headline, worse.headline)
 
 
+@pytest.mark.parametrize("flaw", ["", "hangs"])
+def test_a_write_that_waits_for_its_job_hangs_only_if_one_of_its_requests_does(flaw):
+    deployment = Deployment(application.Traits(shape="job", background=True), only="pause:db")
+    assert labels_of(audit(with_flaw(deployment, flaw))) == (["hang:db"] if flaw else [])
+
+
 class LosesAPage(Web):
     def _page(self, path):
         return (500, {}, "") if path == "/page/0" and self.has_lost_its_store else super()._page(path)

@@ -68,8 +68,7 @@ class KeepsItsRowsElsewhere(Database):
     def __init__(self, container, shop, release):
         disk = container.disks["/data"]
         if container.disks["/backup"].files and not disk.files:
-            disk.files.update(shop.disk.files)
-        shop.disk = disk
+            disk.files.update(shop.data.files)
         super().__init__(container, shop, release)
 
 

@@ -37,6 +37,8 @@ LEFT_BROKEN = {
     "players-leave-some-errors": {"some"},
 }
 REPAIR_S = 20.0
+DEADLINE_S = 180
+"""Stray errors that the baseline has missed delay a mitigation. And luck has that long to pass for one."""
 WITHIN = "45s"
 """Longer than an audit keeps the store down, with its slowest start."""
 
@@ -128,7 +130,7 @@ def in_place(deployment, seed=0, **options):
 def drill(deployment, seed=0):
     """The verdict of a drill whose players repair what their flaw lets them, some time after the harm."""
     commands = {"run": ["break", "reads", "writes"], "confirm": ["true"], "undo": ["mend"]}
-    fault = {"action": "command", "targets": "db", "until": "mitigated", "for": 80, "with": commands}
+    fault = {"action": "command", "targets": "db", "until": "mitigated", "for": DEADLINE_S, "with": commands}
     playbook = {
         "title": "A bad migration",
         "load": {"rate": min(40, 3 * (1 + len(page_paths(deployment))))},

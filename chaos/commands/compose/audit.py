@@ -125,10 +125,7 @@ def audit(
     subject = Subject(files, profiles, skipped, allowed, rehearsals_in(playbook, ()) if playbook else rehearsals)
     traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
     refuse_inconceivable(list(subject.project.services), only, rehearsals)
-    if (backup or older) and not (traffic.journeys or openapi):
-        raise InputError("only a journey can judge a restore or an upgrade", hint="Give one with --journey.")
-    if rehearsals.backup is not None:
-        remains_of(subject.project, rehearsals.backup.keep)  # to refuse a wrong path at once
+    _check_rehearsals(subject, rehearsals, may_have_journeys=bool(traffic.journeys or openapi))
     if dry:
         _show_plan(subject, traffic, only, limits, as_json=as_json)
         return
@@ -150,6 +147,13 @@ def audit(
     make_directory(directory)
     _conduct(subject, traffic, only, limits, result)
     _finish(result, as_json=as_json, as_markdown=as_markdown)
+
+
+def _check_rehearsals(subject: Subject, rehearsals: Rehearsals, *, may_have_journeys: bool) -> None:
+    if (rehearsals.backup or rehearsals.older) and not may_have_journeys:
+        raise InputError("only a journey can judge a restore or an upgrade", hint="Give one with --journey.")
+    if rehearsals.backup is not None:
+        remains_of(subject.project, rehearsals.backup.keep)  # it refuses a wrong path
 
 
 def _conduct(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, result: Audit) -> None:

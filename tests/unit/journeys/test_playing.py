@@ -85,7 +85,7 @@ def test_a_list_that_shows_only_the_latest_loses_nothing_and_says_what_it_left_u
     day = begin(API.replace("/api/orders, items: results", '/api/latest, items: "@"'))
     day.write(3)
     assert day.check() == ("ok", {"not-listed": 22})  # with those that have shown that it is cut off
-    assert "the list lacks 22" in day.result.why
+    assert "no list has 22" in day.result.why
 
 
 def test_a_read_that_shows_only_the_latest_proves_no_loss(begin, shop):

@@ -14,7 +14,7 @@ from chaos.audit.judging.excuses import Diagnosis, Effect, Ruling
 from chaos.audit.judging.observation import Observation
 from chaos.audit.judging.routes import STUCK_S, Route, Waiting, baselines_for, has_failed_before
 from chaos.audit.judging.suspects import Suspect, journey_suspects, loss_id
-from chaos.audit.model.layout import Layout
+from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.planning.effects import LIMITS, LIMITS_AFTER_A_SURGE, LIMITS_UNDER_WRITES, can_hang, is_cache_outage
 from chaos.audit.planning.series import RECREATE, SILENT, Experiment
 from chaos.systems.troubles import Cause
@@ -62,6 +62,12 @@ def _judged_routes(experiment: Experiment, layout: Layout, seen: Observation) ->
     return list(layout.baseline)
 
 
+def _is_of_a_journey(route: str, traffic: Traffic) -> bool:
+    if traffic.locustfile:
+        return False  # its requests may have no timeout, and would pass for polling
+    return bool(traffic.journeys) and route not in routes_of(list(traffic.urls))
+
+
 class Analysis:
     """The analysis of one run of an experiment: its suspects, and the claim that it could have refuted.
 
@@ -78,10 +84,10 @@ class Analysis:
         self._waited_in_full = seen.services.is_final or seen.waited_s >= recovery_s
         self._ending = ending_of(experiment, layout, seen)
         usual_s = layout.usual_s
-        self._routes: dict[str, Route] = {}
-        for name in self._ending.requests:
-            is_of_a_journey = bool(layout.traffic.journeys) and name not in routes_of(list(layout.traffic.urls))
-            self._routes[name] = Route(name, usual_s[name], seen, timeout_s, may_poll=is_of_a_journey)
+        self._routes = {
+            name: Route(name, usual_s[name], seen, timeout_s, may_poll=_is_of_a_journey(name, layout.traffic))
+            for name in self._ending.requests
+        }
         self.cells: dict[str, Cell] = {}
         if not experiment.writes:
             self.cells = {name: route.cell(can_hang=self._can_hang(name)) for name, route in self._routes.items()}

@@ -162,7 +162,8 @@ class Restore(Rehearsal):
         advice = "name what a new machine would get in 'keep' of the backup file, or restore it in a step"
         lacks = f"the project does not work without the files of {sources} that a fresh checkout lacks"
         if failure.service in self._sandbox.containers():
-            lacks += "".join(f" ({line})" for line in alarming_lines(self._sandbox.output(failure.service))[-1:])
+            errors = alarming_lines(self._sandbox.output(failure.service))
+            lacks += f" ({errors[-1]})" if errors else ""
         return f"{lacks}; {advice}"
 
     # The restore.
@@ -233,8 +234,9 @@ class Restore(Rehearsal):
     def _compare_volumes(self, before: Mapping[Place, Fingerprints], after: Mapping[Place, Fingerprints]) -> None:
         running = self._sandbox.running()
         for place, files in before.items():
-            if place[0] not in running:
-                continue  # which is a finding
+            service, _ = place
+            if service not in running:
+                continue  # restore:service reports that
             claim = ":".join([VOLUME, *place])
             restored = volumes.same_files_now(self._sandbox, place, files)
             if reasons := list(volumes.differences(files, after.get(place, {}), restored)):

@@ -134,11 +134,11 @@ def test_a_restore_is_held_to_its_time(limit, findings):
     assert findings_of(audit(replace(RESTORE, start_s=4.0), source=source)) == findings
 
 
-def with_steps(change):
-    return with_backup(lambda backup: {part: change(steps) for part, steps in backup.items()})
+def without_settings(backup):
+    return {part: [step for step in steps if "settings" not in step["run"]] for part, steps in backup.items()}
 
 
-WITHOUT_SETTINGS = with_steps(lambda steps: [step for step in steps if "settings" not in step["run"]])
+WITHOUT_SETTINGS = with_backup(without_settings)
 
 
 def test_an_accepted_worker_that_stays_down_hides_no_forgotten_volume():

@@ -78,6 +78,8 @@ class GameDay:
         self.method: Method | None = None
         self.failure: BaseException | None = None
         """The first platform error. Stops caused by the database, the plan or the user do not count."""
+        self.deviation: Deviation | None = None
+        """The precondition that did not hold, if that has ended the run."""
         self.beyond_recovery = threading.Event()
         """Set by whoever knows that the steady state will not return, so that the run does not wait for it."""
         self.is_also_steady: Callable[[], bool] = lambda: True
@@ -115,6 +117,7 @@ class GameDay:
         except Stopped:
             pass
         except Deviation as error:
+            self.deviation = error
             unsteady = not self.stop.requested
             self.stop.request("aborted", str(error))
         except InputError as error:

@@ -29,6 +29,7 @@ from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.file import OwnLoad
 from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad, Launch
+from chaos.systems.troubles import LoadFails
 from loadgen.journey import driver, file
 from loadgen.journey.driver import Proved, Secrets
 from loadgen.journey.file import JourneyFile
@@ -184,7 +185,8 @@ class JourneyLoad(CustomLoad):
         result.unlink()  # the setup may have captured a token
         failures += proved.setup_failures
         if proved.problem:
-            raise Deviation("; before that, in its setup: ".join([proved.problem.rstrip("."), *failures[:1]]))
+            why = "; before that, in its setup: ".join([proved.problem.rstrip("."), *failures[:1]])
+            raise LoadFails(why, proved.request_error)
         self._known.captured, self._known.usual = proved.captured, proved.usual
         for source in sources:
             if proved.usual[source].has_one_session:

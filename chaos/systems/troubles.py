@@ -1,10 +1,11 @@
-"""Why a node or a service is unhealthy, as a cause to decide by and a text to show."""
+"""Why a node, a service or a load does not work, as a cause to decide by and a text to show."""
 
 from __future__ import annotations
 
 from enum import StrEnum
 from typing import NamedTuple
 
+from blackstart.errors import Deviation
 from blackstart.machine import HealthCheck
 
 
@@ -39,3 +40,14 @@ def trouble_in(check: HealthCheck) -> Trouble | None:
     if not check.began_wall_s:
         return Trouble(Cause.NOT_CHECKED, check.trouble)
     return Trouble(Cause.CHECK_FAILS, check.trouble)
+
+
+class LoadFails(Deviation):
+    """Raised if a load does not work even without a fault.
+
+    ``request_error`` is that of the request that shows it, as a history records it; empty if no request has failed.
+    """
+
+    def __init__(self, message: str, request_error: str, *, hint: str | None = None) -> None:
+        super().__init__(message, hint=hint)
+        self.request_error = request_error

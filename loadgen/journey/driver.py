@@ -65,6 +65,8 @@ class Proved(msgspec.Struct):
     usual: dict[str, UsualAnswer] = {}
     setup_failures: list[str] = []
     problem: str = ""
+    request_error: str = ""
+    """That of the request behind the problem, if one has failed."""
 
 
 def value_log_of(orders: Orders, writer: str) -> ValueLog:
@@ -159,6 +161,7 @@ class JourneyDriver:
                     self._logins[source].is_the_only_one = self._has_one_session(source)
                 except Unproven as why:
                     proved.problem = f"the journey {source} does not prove itself: {why}"
+                    proved.request_error = why.request_error
                     break
             if proved.problem:  # there will be no final reads to delete them
                 for proof in proofs:

@@ -35,6 +35,11 @@ Execute = Callable[[str, Sequence[str], float], tuple[int, str]]
 class Unproven(Exception):
     """A journey cannot tell a write that is there from one that is not. The text says what to change."""
 
+    @property
+    def request_error(self) -> str:
+        """The error of the request that has ended the proof; empty if none has failed."""
+        return str(self.__cause__ or "")
+
 
 class Doubled(Unproven):
     """The journey works, but the application has stored a write twice without any fault."""
@@ -93,7 +98,7 @@ def send_setup(file: JourneyFile, site: Site, listener: Listener = lambda *_: No
             session.play([step], captured)
         except Failed as error:
             if step.capture:
-                raise Unproven(f"setup: {error}") from None
+                raise Unproven(f"setup: {error}") from error
             failures.append(str(error))
     return captured, failures
 
@@ -141,7 +146,7 @@ class Proof:
             if self._terms.listed:
                 self._count()
         except Failed as error:
-            raise Unproven(str(error)) from None
+            raise Unproven(str(error)) from error
 
     def clean_up(self) -> None:
         """Delete what can be seen of its writes, if the journey says how."""
@@ -180,7 +185,7 @@ class Proof:
                 hint = f"; check the port and the scheme: {UNSUPPORTED}"
             answer = str(error).removeprefix(f"{self._terms.request}: ")
             kind = NotUnique if _MAY_BE_A_CONFLICT.match(answer) else Unproven
-            raise kind(f"the write is not acknowledged: {error}{hint}") from None
+            raise kind(f"the write is not acknowledged: {error}{hint}") from error
         self.written.append(written)
         self._say(f"the write of {written.value} is acknowledged")
         return written

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
@@ -22,6 +21,7 @@ from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import RECOVERY_S, usual_recovery_s
 from chaos.audit.discovery.description import describe
 from chaos.audit.discovery.survey import BaselineFails, Discovery
+from chaos.audit.judging.errors import is_client_error
 from chaos.audit.judging.findings import add_unclean_stops
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.rehearsals import Rehearsals
@@ -31,6 +31,7 @@ from chaos.audit.playing.evidence import processors
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals.steps import refuse_steps_without_shell
 from chaos.engine.stop import StopRequest
+from chaos.systems.troubles import LoadFails
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import counted
 from reports.rundir.clock import boot_s
@@ -187,7 +188,7 @@ def _stop_for(error: BaseException, result: Audit) -> Stop:
         result.run = error.run
         error.hint = f"{result.log}\nThe whole logs are in {result.directory}/{error.run}/nodes.".lstrip()
     load, cores = os.getloadavg()[0], processors()
-    is_refusal = re.search(r"HTTP 4\d\d", error.message) is not None
+    is_refusal = isinstance(error, LoadFails) and is_client_error(error.request_error)
     if load >= cores and not is_refusal:
         busy = f"this machine was busy, with a load average of {load:.1f} on {counted(cores, 'processor')}"
         error.message = f"{error.message.rstrip('.')}; {busy}"

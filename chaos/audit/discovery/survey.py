@@ -37,6 +37,7 @@ from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
+from chaos.systems.troubles import LoadFails
 from loadgen import urls
 from loadgen.clients.base import Usage
 from reports.audit.result import Control
@@ -49,12 +50,14 @@ EPHEMERAL_PORTS = 32768
 """The first of the ports that change with every start."""
 
 
-class BaselineFails(Deviation):
+class BaselineFails(LoadFails):
     """Raised if an audit's private copy does not work even without a fault. ``run`` is the game day that shows it."""
 
-    def __init__(self, why: str, log: str, run: str) -> None:
-        super().__init__(f"the copy does not work even without a fault: {why}", hint=log or None)
-        self.run = run
+    def __init__(self, why: str, log: str, baseline: Observation) -> None:
+        errors = errors_of(list(chain.from_iterable(baseline.requests.values())))
+        request_error = mode(errors) if errors else baseline.journey_error
+        super().__init__(f"the copy does not work even without a fault: {why}", request_error, hint=log or None)
+        self.run = baseline.run
 
 
 class Discovery:
@@ -248,7 +251,7 @@ class Discovery:
         if why:
             why = why.rstrip(".") + self._sandbox.project.redact(_what_was_asked(baseline, layout.traffic))
             suspects = [*baseline.services.down, *layout.traffic.services(), *layout.services]
-            raise BaselineFails(why, log_excerpt(baseline.logs, suspects, or_else_the_end=True), baseline.run)
+            raise BaselineFails(why, log_excerpt(baseline.logs, suspects, or_else_the_end=True), baseline)
         layout.baseline = working
         if requests:
             layout.availability = sum(not request.error for request in requests) / len(requests)

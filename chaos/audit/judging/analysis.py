@@ -9,7 +9,7 @@ from statistics import mode
 from blackstart.excuses import Excused
 from chaos.audit.judging import excuses
 from chaos.audit.judging.ending import Ending, Sign, Symptom
-from chaos.audit.judging.errors import errors_of, is_refusal
+from chaos.audit.judging.errors import errors_of, is_of_a_login, is_refusal
 from chaos.audit.judging.excuses import Diagnosis, Effect, Ruling
 from chaos.audit.judging.observation import Observation
 from chaos.audit.judging.routes import STUCK_S, Route, Waiting, baselines_for, has_failed_before
@@ -102,7 +102,7 @@ class Analysis:
         """Whether the load has used up something, such as the logins of a day, so that the copy is of no more use."""
         if self.is_refused:
             self.trouble = f"the application turns the load away, as at a rate limit ({self._commonest_error()})"
-            if "login: " in self.trouble:
+            if is_of_a_login(self._commonest_error()):
                 self.trouble += ". A journey that sends a token needs no login"
             self.excused += refusals.record(f"in {experiment.name}, {self.trouble}")
             return
@@ -118,9 +118,9 @@ class Analysis:
             self.trouble += f" (the load's commonest error: {error})"
 
     def _commonest_error(self) -> str:
-        """Of the requests that decide; without any, the run's trouble."""
+        """Of the requests that decide; without any, that of a journey outside the load."""
         errors = self._deciding_errors()
-        return mode(errors) if errors else self.seen.trouble
+        return mode(errors) if errors else self.seen.journey_error
 
     def _deciding_errors(self) -> list[str]:
         errors = []
@@ -271,7 +271,7 @@ class Analysis:
     def _reads_disagree(self) -> bool:
         """That may be a loss, so another run in which they agree does not make up for it."""
         journey = self.seen.journey
-        return journey is not None and DISAGREEING in journey.counts and not is_refusal(journey.why)
+        return journey is not None and DISAGREEING in journey.counts and not is_refusal(self.seen.journey_error)
 
     def _note_failure_before(self, check: str) -> None:
         name = self.experiment.name

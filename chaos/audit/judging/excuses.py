@@ -155,8 +155,8 @@ def ruling_on_refusals(seen: Observation, errors: Sequence[str]) -> Ruling:
     if seen.is_first or seen.services.down or has_lost_data:
         return COUNTS
     are_refusals = bool(errors) and all(map(is_refusal, errors))
-    # A journey that cannot even prove itself has sent no load, and its error is only a part of the run's trouble.
-    if are_refusals or is_refusal(seen.trouble):
+    # A journey that cannot even prove itself has sent no load.
+    if are_refusals or (seen.trouble and is_refusal(seen.journey_error)):
         return Ruling(Effect.LEAVES_OPEN, Excuse.RATE_LIMIT)
     return COUNTS
 

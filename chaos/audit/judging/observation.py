@@ -142,6 +142,8 @@ class Observation:
     writes: Writes | None = None
     journey: CheckResult | None = None
     """If the load has journeys, or declares its writes."""
+    journey_error: str = ""
+    """The error of the request that has ended a journey's proof, or else the last one of its final reads."""
     exposures: Mapping[str, Exposure] = field(default_factory=dict)
     """By journey."""
     rehearsed: Sequence[CheckResult] = ()

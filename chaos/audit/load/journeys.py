@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -15,14 +14,16 @@ from blackstart import Node
 from blackstart.errors import Deviation, InputError
 from chaos.audit.copy.container import Container
 from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.judging.errors import status_of
 from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
+from chaos.systems.troubles import LoadFails
 from loadgen.journey import file
 from loadgen.journey.final_reads import Sightings
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
-from loadgen.journey.session import ONE_SESSION
+from loadgen.journey.session import ONE_SESSION, SessionLost
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
 from loadgen.journey.verification import Verification
@@ -103,9 +104,10 @@ class Trials:
                 problem = self._sandbox.project.redact(f"{name} does not prove itself at {traffic.host}: {why}")
                 if name not in traffic.generated:
                     hint = "\n".join(f"setup: {failure}" for failure in trial.setup_failures)
-                    if not hint and re.search(r"HTTP 40[134]\b|asks for a", problem):
+                    if not hint and _lacks_an_account(why):
                         hint = EMPTY
-                    raise Deviation(problem, hint=self._sandbox.project.redact(hint) or None) from None
+                    hint = self._sandbox.project.redact(hint)
+                    raise LoadFails(problem, why.request_error, hint=hint or None) from None
                 gaps.append(Gap(f"journey:{name}", f"the generated {problem}", is_optional=True))
                 for path in traffic.generated[name]:
                     gaps.append(Gap(f"route:{path}", f"GET {path}: it has no example, and {name} does not work"))
@@ -190,3 +192,8 @@ def _gets(trial: Trial, path: str) -> bool:
     except Failed:
         return False
     return True
+
+
+def _lacks_an_account(why: Unproven) -> bool:
+    """Whether a proof has failed as it does without the user, or without what the write belongs to."""
+    return isinstance(why.__cause__, SessionLost) or status_of(why.request_error) in (401, 403, 404)

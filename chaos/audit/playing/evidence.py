@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
+from operator import attrgetter
 from statistics import fmean
 
 from msgspec.structs import replace
@@ -14,7 +15,7 @@ from chaos.audit.model.layout import Layout, role_of
 from chaos.audit.planning.playbooks import SLOWING, WRITABLE
 from chaos.engine.game import GameDay
 from chaos.systems.aftermath import RECOVERED
-from chaos.systems.troubles import Cause, Trouble
+from chaos.systems.troubles import Cause, LoadFails, Trouble
 from loadgen.journey.visitor import writes_in
 from reports.audit.result import Writes
 from reports.checkers.application_writes import NAME as JOURNEY
@@ -35,6 +36,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.cores = processors() * fmean([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
     load = [operation for operation in evidence.load if operation.op == REQUEST]
     seen.requests = requests_by_route(load, evidence.start_ns, redact)
+    seen.journey_error = redact(_journey_error(game, evidence.history))
     if trouble := _why_it_proves_nothing(game, verdict, evidence):
         seen.trouble = redact(trouble)
         return seen
@@ -53,6 +55,15 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.rehearsed = [check for check in verdict.checks if wording_of(check.name)]
     seen.exposures = exposures_in(evidence.history, layout.traffic.journeys, seen.injected_s, seen.healing_s)
     return seen
+
+
+def _journey_error(game: GameDay, history: History) -> str:
+    if isinstance(game.deviation, LoadFails):
+        return game.deviation.request_error
+    failed = [operation for operation in history.operations if operation.is_final and operation.error]
+    if not failed:
+        return ""
+    return max(failed, key=attrgetter("invoked_ns")).error or ""
 
 
 def times_of_faults(events: Sequence[Event]) -> tuple[float, float]:

@@ -39,6 +39,22 @@ def test_what_only_the_restart_loses_is_a_gap_and_no_finding_of_the_fault():
     assert (result.findings, [gap.id for gap in result.gaps()]) == ([], ["untested:caches"])
 
 
+@pytest.mark.parametrize(("status", "excuses"), [(429, {"rate-limit"}), (500, set())])
+def test_a_journey_that_can_no_longer_prove_itself_is_excused_only_by_a_refusal(status, excuses):
+    class UsedUp(Web):
+        def handle(self, method, *request):
+            if method == "POST" and self.shop.broken:
+                return status, {}, ""
+            return super().handle(method, *request)
+
+    def use_up(source):
+        source.shops[0].broken = {"quota"}
+
+    result = audit(Deployment(), shop=Shop.where(web=UsedUp), once_discovered=use_up)
+    assert result.verdict != "passed"
+    assert {use.excuse for claim in result.claims for use in claim.excused} == excuses
+
+
 def shop_with_every_fifth_write(copies):
     """It stores that one in so many copies."""
 

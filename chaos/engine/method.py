@@ -42,6 +42,7 @@ INCIDENT_POLL_S = 0.5
 MOMENT_POLL_S = 0.05
 CUE_POLL_S, CUE_WAIT_S = 0.001, 2.0
 ATTEMPTS_MAX = 4
+OVERRUN_MIN_S = 0.001
 LOSS_UNSEEN_S = 2.0
 """How long the view may take to show what a node lacks that has returned without its data."""
 
@@ -99,6 +100,8 @@ class Method:
         self.first_injection_s: float | None = None
         self._turn = timekeeping.lock()
         self._unconfirmed: set[int] = set()
+        self._overruns_s: dict[int, float] = {}
+        """By action, how much later than planned its fault was in place, and so ends."""
         self._ended_losses: list[tuple[float, Disturbance]] = []
         """The time at which each ended, and its harm."""
 
@@ -182,6 +185,7 @@ class Method:
     def _strike(self, action: Planned, began: float, moved_s: float) -> Work:
         """Inject a fault as soon as there is room for it, and the leader that it aims at. Hold it, and revert it."""
         patience_s = patience_of(action, self.playbook)
+        yield from self._keep_distance(action, began + moved_s + action.start_s)
         while True:
             try:
                 with self._turn:
@@ -191,6 +195,8 @@ class Method:
                     self._wait_for_power(action)
                     standing = self._inject_optional(action) if action.optional else self.inject(action, _id(action))
                     injected_s = self.clock.now()
+                    if not patience_s:  # one that may wait was never planned to end before another
+                        self._overruns_s[action.number] = injected_s - (began + moved_s + action.start_s)
                     if action.optional:  # nobody has planned that the next fault leaves this one time to be seen
                         self.verify(standing)
                 break
@@ -209,8 +215,8 @@ class Method:
             yield self.clock.now() + BUDGET_POLL_S
             if self.pause.look() != moved_s:
                 moved_s = yield from self.pause.until(began + action.start_s)
-        # An action that had to wait keeps its length.
-        end = injected_s + action.end_s - action.start_s if patience_s else began + moved_s + action.end_s
+        # A fault keeps its length, however long it has waited, or its injection has taken.
+        end = injected_s + action.end_s - action.start_s
         if not action.optional:
             self.verify(standing)
         if self.incident is not None:
@@ -218,6 +224,16 @@ class Method:
         elif not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield from self._hold(action, end)
         self._heal(action.number)
+
+    def _keep_distance(self, action: Planned, planned_s: float) -> Work:
+        """Wait for as long as the faults that were planned to end before this one begins have overrun."""
+        earlier = [one.number for one in self.plan.actions if one.start_s < one.end_s <= action.start_s]
+        while True:
+            with self._turn:  # an injection may be under way
+                due_s = planned_s + max((self._overruns_s.get(number, 0.0) for number in earlier), default=0.0)
+            if self.clock.now() >= due_s - OVERRUN_MIN_S:
+                return
+            yield due_s
 
     def _inject_optional(self, planned: Planned) -> ActiveFault:
         """Inject a fault into nodes that have no other. Raises :class:`BeyondBudget` if that is not possible now."""

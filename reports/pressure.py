@@ -13,6 +13,8 @@ from reports.rundir.host import HostSample
 
 SHARE_MAX = 0.25
 """Above this share of the CPU time for other processes and steal time together, timing says little about the system."""
+LOST_SHARE_MAX = 1 / 3
+"""Provided that they have taken so much of the time in which the run could have used a core."""
 LINGERS_S = 6.0
 """How long pressure shows in a probe: its window of four whole seconds, and the time until that is read."""
 TIMED_OUT = "requests timed out, but only while the host was busy; run it again on a quiet machine"
@@ -20,11 +22,24 @@ TIMED_OUT = "requests timed out, but only while the host was busy; run it again 
 Period = tuple[float, float]
 
 
+def has_lost_time(sample: HostSample) -> bool:
+    """Whether the run waited for a core while other processes, or the hypervisor, had it.
+
+    A run that waits for its own threads, as a system does that spins, has had most of the time itself.
+    """
+    if sample.other + sample.steal <= SHARE_MAX:
+        return False
+    if sample.waited is None:
+        return True
+    lost = min(sample.waited, sample.other) + sample.steal
+    return lost > LOST_SHARE_MAX * (lost + sample.own + sample.unattributed)
+
+
 class HostPressure:
-    """The periods in which other processes and the hypervisor took more than :data:`SHARE_MAX` of the host's CPU."""
+    """The periods in which other processes and the hypervisor kept a run from the host's CPU."""
 
     def __init__(self, samples: Sequence[HostSample] = ()) -> None:
-        self._samples = [sample for sample in samples if sample.other + sample.steal > SHARE_MAX]
+        self._samples = list(filter(has_lost_time, samples))
 
     def describe(self, begin_s: float, end_s: float) -> str:
         """Describe the CPU contention on the host within a period; empty if there was none."""

@@ -17,18 +17,22 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from blackstart._shared.background import in_background
+from chaos.engine.run_delay import RunDelay
 from reports.rundir.host import HostSample
 
 EVERY_S = 1.0
 PROC = Path("/proc")
 ENGINE = ("docker", "containerd", "runc", "crun", "conmon", "fuse-overlayfs", "rootlesskit", "slirp4netns")
-"""Name prefixes of container engine processes."""
+CONTROL_PLANE = ("kube", "k3s", "etcd", "crio")
+"""Name prefixes of the processes of a container engine, and of Kubernetes."""
+COPY_MARK = b"/blackstart-bs"
+"""The beginning of a file's name that every container of a private copy mounts."""
 KERNEL_THREAD = 0x00200000
 """``PF_KTHREAD`` among a process's flags."""
 _CONTAINER = re.compile(rb"[0-9a-f]{64}")
 
 Owner = Literal["own", "other", "unattributed"]
-Unmarked = Literal["nowhere", "containers", "anywhere"]
+Unmarked = Literal["nowhere", "copies", "containers", "pods", "anywhere"]
 """Where a system may have processes that neither descend from the controller nor bear the cluster's id."""
 
 
@@ -53,6 +57,8 @@ class Ticks(NamedTuple):
     steal: int
     own: int
     other: int
+    waited: float | None = None
+    """How long the run's own threads have waited for a core; None if the kernel does not tell."""
 
 
 class CpuAccounting:
@@ -66,6 +72,7 @@ class CpuAccounting:
         self._counted: dict[int, tuple[ProcessTimes, Owner, int]] = {}
         """By id, the processes of the last reading, with the ticks that were counted for each."""
         self._ended: dict[Owner, int] = {"own": 0, "other": 0, "unattributed": 0}
+        self._run_delay = RunDelay(proc)
         self._own_containers = set(_CONTAINER.findall(self._read(controller, "cgroup")))
 
     def read(self) -> Ticks:
@@ -91,7 +98,9 @@ class CpuAccounting:
         for _, owner, count in counted.values():
             ticks[owner] += count
         busy = user + nice + system + irq + softirq
-        return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"])
+        waited_s = self._run_delay.read_s(pid for pid, (_, owner, _) in counted.items() if owner == "own")
+        waited = None if waited_s is None else waited_s * os.sysconf("SC_CLK_TCK")
+        return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"], waited)
 
     def _inherits(self, pid: int, owner: Owner) -> bool:
         """Whether the ticks of the children that a process has waited for count as its own."""
@@ -127,7 +136,11 @@ class CpuAccounting:
         mounts = self._read(process.pid, "mountinfo") if contained else b""
         if self._mark in cgroup + self._read(process.pid, "cmdline") + mounts:
             return "own"
-        if self._unmarked == "anywhere" or (contained and self._unmarked == "containers"):
+        if COPY_MARK in mounts:  # whichever audit it belongs to
+            return "own" if self._unmarked == "copies" else "unattributed"
+        if self._unmarked == "anywhere" or (contained and self._unmarked in ("containers", "pods")):
+            return "unattributed"
+        if self._unmarked == "pods" and process.name.startswith(CONTROL_PLANE):
             return "unattributed"
         if not contained and _started_by_engine(process, processes):
             return "unattributed"
@@ -152,11 +165,23 @@ def _started_by_engine(process: ProcessTimes, processes: dict[int, ProcessTimes]
 def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) -> HostSample:
     """CPU shares between two readings. Readings are not atomic, so shares are capped at the machine's busy time, with
     the run's own allotted first."""
-    total, busy, steal, own, other = (later - earlier for earlier, later in zip(before, after, strict=True))
-    own = min(max(own, 0), busy)
-    other = min(max(other, 0), busy - own)
-    shares = (round(ticks / max(total, 1), 3) for ticks in (own, other, steal, busy - own - other))
-    return HostSample(round(begin_s, 3), round(end_s, 3), *shares)
+    total, busy = max(after.total - before.total, 1), after.busy - before.busy
+    own = min(max(after.own - before.own, 0), busy)
+    other = min(max(after.other - before.other, 0), busy - own)
+    waited = None if before.waited is None or after.waited is None else after.waited - before.waited
+
+    def share(ticks: float) -> float:
+        return round(ticks / total, 3)
+
+    return HostSample(
+        begin_s=round(begin_s, 3),
+        end_s=round(end_s, 3),
+        own=share(own),
+        other=share(other),
+        steal=share(after.steal - before.steal),
+        unattributed=share(busy - own - other),
+        waited=None if waited is None else share(waited),
+    )
 
 
 @contextlib.contextmanager

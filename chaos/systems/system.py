@@ -19,11 +19,12 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Targets
 from chaos.machines.docker import engine
 from chaos.machines.docker.containers import Containers
-from chaos.machines.record import KIND
+from chaos.machines.record import KIND, TargetRecord
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.planning.prepare import Prepared, alerts_of
 from chaos.systems.aftermath import recovered, still_failing
 from chaos.systems.alerts import servers_of
+from chaos.systems.file import TargetFile
 from chaos.systems.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.journeys import JourneyLoad
 from chaos.systems.load import CustomLoad
@@ -47,6 +48,15 @@ IN_ZONES = "Load and canaries ran in each zone. Probes came from the controller,
 ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its clocks, its disk and its processor."
 
 
+def _unmarked(targets: TargetFile, record: TargetRecord, *, on_copy: bool) -> Unmarked:
+    """Where on this machine the nodes may have processes."""
+    if on_copy:
+        return "copies"
+    if record.engine:
+        return "containers"
+    return "pods" if targets.kubernetes else "anywhere"
+
+
 class ExternalSystem(InstrumentedSystem):
     """A system under test described by a target file. It is set up and torn down only if it has a system plug-in."""
 
@@ -67,7 +77,7 @@ class ExternalSystem(InstrumentedSystem):
         seen = seen | {"alarms"} if prepared.playbook.canaries.enabled else seen
         shared = [ONE_MACHINE, OUTSIDE] if self.record.engine else [OUTSIDE]
         shared = [IN_ZONES] if self.record.clients_in_zones else shared
-        unmarked: Unmarked = "containers" if self.record.engine else "anywhere"
+        unmarked = _unmarked(self.targets, self.record, on_copy=prepared.on_copy)
         promises = promises_of(self.targets, prepared.plan.nodes)
         self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
         self.clock = RealClock(stop)

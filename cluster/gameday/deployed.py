@@ -92,7 +92,7 @@ class ClusterSystem(DynamoSystem):
             own_faults=OWN_FAULTS,
         )
         if isinstance(self.runtime, RemoteRuntime):
-            self.about = replace(self.about, shared=self.runtime.placement(), unmarked="anywhere")
+            self.about = replace(self.about, shared=self.runtime.placement(), unmarked="pods")
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self.cluster: Cluster | None = None

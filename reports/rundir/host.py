@@ -20,6 +20,9 @@ class HostSample(msgspec.Struct, frozen=True):
     """Taken by the hypervisor."""
     unattributed: float
     """The kernel, the container engine, and processes that may or may not be the run's."""
+    waited: float | None = None
+    """How long the run's own threads waited for a core, other than for a quota. Many that wait together add up to more
+    than 1. None if the kernel does not tell, and in the runs of earlier releases."""
 
 
 def read_host_samples(path: Path) -> list[HostSample]:

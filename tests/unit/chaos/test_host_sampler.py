@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from chaos.engine.host_sampler import KERNEL_THREAD, CpuAccounting, Ticks, sample_between
+from chaos.engine.run_delay import RunDelay
 
 CONTAINER = "0::/docker/" + "ab" * 32
 PROCESSES = {
@@ -23,13 +24,21 @@ PROCESSES = {
     "compiler": (20, 1, "", "", "/state/bs123456/disk"),
     "stranger": (21, 3, CONTAINER, "", "/"),
     "exe": (22, 3, "", "set-ipv6", ""),
+    "kubelet": (24, 1, "", "", ""),
+    "copy": (25, 3, CONTAINER, "", "/blackstart-bs654321 /dev/.blackstart"),
     "iptables": (23, 22, "", "", ""),
 }
 
 
 @pytest.mark.parametrize(
     ("unmarked", "others"),
-    [("nowhere", ["subreaper", "compiler", "stranger"]), ("containers", ["subreaper", "compiler"]), ("anywhere", [])],
+    [
+        ("nowhere", ["subreaper", "compiler", "stranger", "kubelet"]),
+        ("copies", ["subreaper", "compiler", "stranger", "kubelet"]),
+        ("containers", ["subreaper", "compiler", "kubelet"]),
+        ("pods", ["subreaper", "compiler"]),
+        ("anywhere", []),
+    ],
 )
 def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
     (tmp_path / "stat").write_text("cpu  1 2 3 4 5 6 7 8 0 0\n")
@@ -46,12 +55,34 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
     def among(total):
         return [name for name, (pid, *_) in PROCESSES.items() if total >> pid & 1]
 
-    assert among(ticks.own) == ["controller", "load (driver)", "worker", "reaper", "node"]
+    assert among(ticks.own) == [
+        "controller",
+        "load (driver)",
+        "worker",
+        "reaper",
+        "node",
+        *["copy"] * (unmarked == "copies"),
+    ]
     assert among(ticks.other) == others
     assert (ticks.total, ticks.busy, ticks.steal) == (36, 19, 8)
     for name in ("node", "compiler"):
         (tmp_path / str(PROCESSES[name][0]) / "stat").unlink()
     assert accounting.read() == ticks, "what has ended must not hide the time of those that go on"
+
+
+@pytest.mark.parametrize(("group", "above"), [("3:cpu,cpuacct:/pod/app", "cpu/pod"), ("0::/pod/app", "pod")])
+def test_a_wait_for_a_core_counts_and_one_for_a_quota_does_not(tmp_path, group, above):
+    def read(waited_s, throttled):
+        files = {f"proc/7/task/{thread}/schedstat": f"1 {waited_s * 10**9} 1" for thread in (7, 8)}
+        files |= {"proc/7/cgroup": group, f"cgroups/{above}/cpu.stat": f"nr_periods 9\nnr_throttled {throttled}"}
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+        return delay.read_s([7, 9])
+
+    delay = RunDelay(tmp_path / "proc", tmp_path / "cgroups")
+    assert delay.read_s([7]) is None
+    assert [read(1, 0), read(2, 0), read(5, 3), read(6, 3)] == [2, 4, 4, 6]
 
 
 def test_ticks_that_a_parent_inherits_at_once_are_bounded_by_what_the_machine_did():

@@ -78,3 +78,19 @@ def test_an_alarm_that_should_stay_quiet_is_excused_only_if_the_host_was_busy_in
         events.append({"event": "window", "t": t + 2, "boot": t + 102, "end_boot": t + 100, "zones": {"a": share}})
     alarms, pressure = [AlarmRecord(name="cfa-zone-a", fired_s=32)], HostPressure(samples(*busy, other=0.6))
     assert canaries.grade({"quiet": ["cfa-zone-a"]}, alarms, [], [], "completed", events, pressure)[0].result == result
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "steal", "waited", "is_busy"),
+    [
+        (0.3, 0.7, 0.0, 1.5, True),
+        (0.05, 0.95, 0.0, 0.2, True),
+        (0.3, 0.0, 0.5, 0.0, True),
+        (0.3, 0.7, 0.0, 0.05, False),  # with its weight, the run has left the others only what it did not need
+        (0.72, 0.28, 0.0, 4.0, False),  # it starves itself
+        (0.1, 0.2, 0.0, 4.0, False),
+        (0.3, 0.7, 0.0, None, True),  # as earlier releases have judged it
+    ],
+)
+def test_the_host_is_busy_if_the_run_waited_while_others_had_the_cores(own, other, steal, waited, is_busy):
+    assert bool(HostPressure([HostSample(0, 1, own, other, steal, 0.0, waited)]).periods()) == is_busy

@@ -20,6 +20,9 @@ class ResponseLostOptions(RequestOptions):
     skip: int = Field(
         default=0, ge=0, le=100, description="requests of a new connection that are answered, such as a login"
     )
+    commits: bool = Field(
+        default=False, description="only responses that confirm a commit; of PostgreSQL or MySQL, without TLS"
+    )
 
 
 class ResponseLost(Intercepted[ResponseLostOptions]):
@@ -31,7 +34,7 @@ class ResponseLost(Intercepted[ResponseLostOptions]):
 
     def treatment(self) -> Treatment:
         outcome = "reset" if self.options.how == "reset" else "silence"
-        return Treatment(self.options.percent, outcome, skip=self.options.skip)
+        return Treatment(self.options.percent, outcome, skip=self.options.skip, commits=self.options.commits)
 
     def fate(self) -> str:
-        return "lost their responses"
+        return "lost their responses after their commit" if self.options.commits else "lost their responses"

@@ -51,6 +51,36 @@ def test_a_login_passes_and_the_first_request_after_it_does_not(protocol):
     assert conversation.interceptor.counts == {"seen": 1, "hit": 1}
 
 
+def postgresql(tag, state):
+    return b"C\0\0\0\x0b" + tag + b"\0Z\0\0\0\5" + state
+
+
+def mysql(rows, status):
+    return b"\7\0\0\1\0" + bytes([rows, 0, status]) + b"\0\0\0"
+
+
+@pytest.mark.parametrize(
+    ("request_", "answer", "is_commit"),
+    [
+        (QUERY, postgresql(b"COMMIT", b"I"), True),
+        (b"B...", postgresql(b"INSERT 0 1", b"I"), True),
+        (b"B...", postgresql(b"INSERT 0 1", b"T"), False),
+        (b"B...", postgresql(b"UPDATE 0", b"I"), False),
+        (b"B...", postgresql(b"SELECT 1", b"I"), False),
+        (QUERY, postgresql(b"ROLLBACK", b"I"), False),
+        (b"\7\0\0\0\3commit", mysql(0, 2), True),
+        (b"\x09\0\0\0\3\0\1COMMIT", mysql(0, 2), True),
+        (b"\7\0\0\0\3INSERT", mysql(1, 2), True),
+        (b"\7\0\0\0\3INSERT", mysql(1, 3), False),
+        (b"\7\0\0\0\3SET a1", mysql(0, 2), False),
+    ],
+)
+def test_responses_can_be_lost_for_commits_only(request_, answer, is_commit):
+    conversation = Conversation(commits=True)
+    assert conversation.is_answered(request_, answer) != is_commit
+    assert conversation.interceptor.counts == {"seen": is_commit, "hit": is_commit}
+
+
 def test_a_goodbye_is_no_request():
     assert Conversation().is_answered(b"X\0\0\0\4")
 

@@ -17,6 +17,7 @@ from typing import NamedTuple, Protocol
 from chaos.machines.agent.targetops.protocols import (
     TlsHandshake,
     begins_tls,
+    confirms_commit,
     http_request,
     is_goodbye,
     is_interim_response,
@@ -26,6 +27,7 @@ from chaos.machines.agent.targetops.segments import ACK, FIN, PSH, RST, SYN, End
 
 RESET_AFTER_S = 0.25
 """A TLS server sends session tickets while a request arrives, and a reset at once could cut that short."""
+REQUEST_BYTES = 16
 LINGER_S = 5.0
 """How long a client that got a forged response is still answered."""
 
@@ -45,6 +47,8 @@ class Treatment(NamedTuple):
     method: str | None = None
     skip: int = 0
     """The requests of a new connection that are never chosen."""
+    commits: bool = False
+    """Whether only the answers that confirm a commit are chosen."""
 
 
 class Wire(Protocol):
@@ -70,6 +74,8 @@ class Connection:
         self.tls: TlsHandshake | None = None
         self.to_skip = skip if self.is_opening else 0
         self.awaits_answer = False
+        self.request = b""
+        """The beginning of the latest one."""
         self.sent = first.sequence
         """The end of what the client has sent."""
         self.delivered = first.sequence
@@ -136,6 +142,9 @@ class Interceptor:
         # A server may also answer by hanging up.
         says_something = bool(segment.size or segment.flags & (FIN | RST))
         is_answer = says_something and not is_interim_response(segment.data)
+        may_be_a_commit = self._treatment.commits and connection.state == "open" and connection.awaits_answer
+        if may_be_a_commit and confirms_commit(connection.request, segment.data):
+            self._draw(connection)
         if connection.state == "chosen" and is_answer:
             self._strike(connection, packet, expected=segment.sequence)
         elif connection.state == "replaced" or (connection.state == "muted" and says_something):
@@ -173,13 +182,17 @@ class Interceptor:
         return self._connections.get(ends)
 
     def _consider(self, connection: Connection, segment: Segment) -> None:
-        """Draw once for each request."""
+        """Draw once for each request. Whether one is a commit, only its answer shows."""
         if not self._begins_request(connection, segment.data):
             return
         connection.awaits_answer = True
+        connection.request = segment.data[:REQUEST_BYTES]
         if connection.to_skip:
             connection.to_skip -= 1
-            return
+        elif not self._treatment.commits:
+            self._draw(connection)
+
+    def _draw(self, connection: Connection) -> None:
         self.counts["seen"] += 1
         if self._rng.uniform(0, 100) <= self._treatment.percent:
             connection.state = "chosen"

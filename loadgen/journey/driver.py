@@ -24,7 +24,7 @@ from loadgen.driver import PATIENCE_S, SWEPT
 from loadgen.journey.client import AnswerLog, JourneyClient, terms_of
 from loadgen.journey.file import Journey, JourneyFile
 from loadgen.journey.proof import Proof, Unproven, send_setup
-from loadgen.journey.read_back import ReadBack
+from loadgen.journey.read_back import ReadBack, Stalls
 from loadgen.journey.session import Listener, SharedLogin
 from loadgen.journey.site import Failed
 from loadgen.journey.templates import Value
@@ -125,6 +125,7 @@ class JourneyDriver:
         self._logins = {
             source: SharedLogin(is_the_only_one=self._has_one_session(source)) for source in self.orders.journeys
         }
+        self._stalls = Stalls()
         self._files = {}
         for source, document in self.orders.journeys.items():
             journey = Journey.model_validate(document)
@@ -195,6 +196,10 @@ class JourneyDriver:
                 return Lane(Arrivals(times, PATIENCE_S), lambda: nullcontext(step), 1, orders.users, on_skip)
 
             lanes = [lane_of(source) for source in self._files]
+            if (read_rate := share * (1 - orders.unread_share)) > 0:
+                lanes += [
+                    self._lane_of_earlier_writes(source, requests, read_back, read_rate) for source in self._files
+                ]
             if orders.signed_in and next(iter(orders.journeys)) in self._files:
                 lanes.append(self._signed_in_lane(value_log, requests, share * len(orders.signed_in)))
             if orders.urls:
@@ -210,10 +215,29 @@ class JourneyDriver:
             client = self._client()
         visitor = Visitor(client, value_log, requests)
         with suppress(Failed):
-            written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
+            with self._stalls.writing(terms.source):
+                written = visitor.write(terms, min(boot_ns(), round(due_s * 1e9)))
             if not self.stopping.is_set() and read_back.chooses(written):
                 read_back.read(visitor, written)
         self._idle.append(client)
+
+    def _lane_of_earlier_writes(self, source: str, requests: Recorder, read_back: ReadBack, rate: float) -> Lane:
+        """The reads of a journey while its writes stall. They show whether its read works, and judge no data."""
+
+        @contextmanager
+        def user() -> Iterator[Step]:
+            visitor = self.visitor(ValueLog(None), requests)
+
+            def read(due_s: float, skipped: int) -> None:
+                if self._stalls.is_stalled(source) and (witness := read_back.witness_of(source)) is not None:
+                    with suppress(Failed):
+                        visitor.look("read", witness, witness.value)
+
+            yield read
+
+        orders = self.orders
+        times = arrival_times(orders.load_curve(rate), f"{orders.seed}/{orders.zone}/{source}/earlier")
+        return Lane(Arrivals(times, PATIENCE_S), user, 1, orders.users)
 
     def _signed_in_lane(self, value_log: ValueLog, requests: Recorder, rate: float) -> Lane:
         """The requests for the pages that need the session of the first journey."""

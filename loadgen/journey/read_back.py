@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import heapq
 import itertools
+import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -21,6 +22,7 @@ from reports.rundir.clock import boot_ns, boot_s
 
 READERS = 4
 PAUSE_MIN_S = 0.25
+STALL_S = 1.0
 BLIND = "it shows no value at all"
 
 
@@ -57,6 +59,10 @@ class ReadBack:
         self._closed = False
         self._witnesses: dict[str, Written] = {}
         """By source, a write that has been seen."""
+
+    def witness_of(self, source: str) -> Written | None:
+        """A write that has been seen, and that another read therefore puts into no further cache."""
+        return self._witnesses.get(source)
 
     def chooses(self, written: Written) -> bool:
         """Whether to read a write during the load. All are read until one has shown that the read works."""
@@ -116,3 +122,25 @@ class ReadBack:
                     return heapq.heappop(self._waiting)[2]
                 self._changed.wait(wait_s)
         return None
+
+
+class Stalls:
+    """Tells whether a journey's writes fail or hang, so that its reads have no new write to look for. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._stalls_at_s: dict[str, float] = {}
+        """By source, when that will be so unless a write is acknowledged first."""
+
+    @contextmanager
+    def writing(self, source: str) -> Iterator[None]:
+        """Around one write, which raises unless it is acknowledged."""
+        self._stalls_at_s.setdefault(source, boot_s() + STALL_S)
+        try:
+            yield
+        except Failed:
+            self._stalls_at_s[source] = boot_s()
+            raise
+        self._stalls_at_s.pop(source, None)
+
+    def is_stalled(self, source: str) -> bool:
+        return boot_s() >= self._stalls_at_s.get(source, math.inf)

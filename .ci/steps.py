@@ -268,6 +268,12 @@ STEPS = {
     Lane.ALONE: [
         Step("audit-shop", 25, slow(f"-n 2 {AUDIT}/test_shop.py"), "chaos/audit/planning/series.py"),
         Step(
+            "cpu-weight",
+            2,
+            slow(f"{AUDIT}/test_cpu_weight.py"),
+            f"chaos/machines/{{agent/targetops/weights.py,weight}} {AUDIT}/weighed.py",
+        ),
+        Step(
             "overload",
             13,
             slow(f"{AUDIT}/test_rehearsals.py {AUDIT}/test_stores.py {PLAYBOOKS}", "alone"),

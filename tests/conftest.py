@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 import signal
 
 import pytest
@@ -20,6 +21,9 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("untimed")
 
+CPU_WEIGHT = "BLACKSTART_CPU_WEIGHT"
+os.environ[CPU_WEIGHT] = "false"
+
 gc.disable()
 
 
@@ -35,6 +39,13 @@ def _survivors_frozen() -> None:
     """So does what earlier files have left: late imports, botocore's models, reports of tests."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def _cpu_weight_only_alone(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A command with a CPU weight would starve the tests beside it."""
+    if request.node.get_closest_marker("alone"):
+        monkeypatch.delenv(CPU_WEIGHT, raising=False)
 
 
 @pytest.fixture(scope="session")

@@ -23,6 +23,7 @@ from chaos.machines import state_dir
 from chaos.machines.agent import processes
 from chaos.machines.docker import engine
 from chaos.machines.errors import NEEDS_LINUX
+from chaos.machines.weight import obstacles
 from chaos.nemesis.availability import which
 
 app = typer.Typer(add_completion=False)
@@ -113,6 +114,15 @@ def machine() -> Iterator[Diagnosis]:
     yield Diagnosis("bridge filtering", True, note, needed=False)
 
 
+def cpu_weight() -> Iterator[Diagnosis]:
+    """Check whether a run can take the CPU that it needs on a busy machine."""
+    why, fix = obstacles.obstacle() or ("", "")
+    found = "a run can take one"
+    if why:
+        found = f"a busy machine may spoil a run, because {why}" + (f"; {fix}" if fix else "")
+    yield Diagnosis("CPU weight", not why, found, needed=False, fix=fix)
+
+
 def available_memory() -> int:
     """Bytes that programs can have without swapping."""
     for line in Path("/proc/meminfo").read_text().splitlines():
@@ -135,7 +145,7 @@ def clusters() -> Iterator[Diagnosis]:
 
 def examine() -> list[Diagnosis]:
     """Run all checks, in display order."""
-    parts = (python, runtimes, tools, machine, clusters) if sys.platform == "linux" else (python, elsewhere)
+    parts = (python, runtimes, tools, machine, cpu_weight, clusters) if sys.platform == "linux" else (python, elsewhere)
     return [finding for part in parts for finding in part()]
 
 

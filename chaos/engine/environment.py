@@ -84,6 +84,10 @@ class Environment(ABC):
     def confirm(self, *, force: bool) -> None:
         """Check that the user may play game days here. Raises ``InputError``."""
 
+    def weighs(self, prepared: Prepared, *, is_asked: bool) -> bool:
+        """Whether the command is to take a CPU weight. Beside a system that somebody else runs, only on request."""
+        return is_asked
+
     def handed_over(self) -> AbstractContextManager[str]:
         """Let the players of a drill work on the system. Yields the shell command that they need first, if any."""
         return nullcontext("")

@@ -19,6 +19,7 @@ from chaos.engine.environment import Environment
 from chaos.machines.agent.host import is_root
 from chaos.machines.claims import RUN
 from chaos.machines.docker import engine
+from chaos.machines.weight.parents import can_weigh_processes
 from chaos.nemesis.availability import refuse_on_host, refuse_on_machines
 from chaos.planning.prepare import Prepared
 from cluster.gameday.commands.ownership import allow, existing
@@ -119,6 +120,15 @@ class ClusterEnvironment(Environment):
     def confirm(self, *, force: bool) -> None:
         if self.cluster is not None:
             allow(existing(self.cluster), force=force)
+
+    def weighs(self, prepared: Prepared, *, is_asked: bool) -> bool:
+        if self.cluster is not None:
+            return is_asked
+        # Nodes elsewhere could get no weight, and the load would starve those that share this machine.
+        if self.flags or topology_of(prepared).engines:
+            return False
+        runtime = self.runtime or choose().kind
+        return runtime == "docker" or (runtime == "local" and can_weigh_processes())
 
     def game_day(
         self,

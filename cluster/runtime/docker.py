@@ -30,6 +30,7 @@ from chaos.machines.docker.engine import LABEL, OWNER, STOPPED_TIMEOUT_S, at_onc
 from chaos.machines.docker.images import native
 from chaos.machines.docker.images.builder import Images, Progress
 from chaos.machines.errors import RuntimeFailed, tail
+from chaos.machines.weight.parents import parent_of_load, parent_of_system
 from cluster.core.formats import NEWEST
 from cluster.runtime import docker_network, forwarder, releases, state
 from cluster.runtime.base import (
@@ -278,6 +279,7 @@ class DockerCluster(Cluster):
         if published is not None and published.name == name and FORWARDER not in record.images:  # an older cluster
             ports[HTTP_PORT] = ("127.0.0.1", record.port_of(node.az))
         program = [*(record.command or NODE_PROGRAM), "--config", CONFIG]
+        tmpfs = scratch(node.disk)
         self._create(
             name,
             image,
@@ -285,7 +287,7 @@ class DockerCluster(Cluster):
             f"{EVENTS}/{name}.err",
             node.address,
             labels=engine.labels(self.id) | labels | {f"{RECORDED}{k}": v for k, v in record.labels.items()},
-            host_config=self._host_config(binds=binds, port_bindings=ports, tmpfs=scratch(node.disk)),
+            host_config=self._host_config(parent_of_system(), binds=binds, port_bindings=ports, tmpfs=tmpfs),
             ports=list(ports),
             environment={} if release is None else {releases.VARIABLE: release.name},
         )
@@ -295,6 +297,7 @@ class DockerCluster(Cluster):
         record, routers = self.state, forwarder.routers_of(self.state, HTTP_PORT)
         image, address, log = record.images[FORWARDER], record.address(FORWARDER_HOST), record.errors_of(FORWARDER)
         binds = {str(record.events): {"bind": EVENTS, "mode": "rw"}, **self._image_files(image)}
+        published = {port: ("127.0.0.1", port) for port in routers}
         diversions = f"{EVENTS}/{releases.diversions_of(record.directory).name}"
         self._create(
             FORWARDER,
@@ -303,7 +306,7 @@ class DockerCluster(Cluster):
             f"{EVENTS}/{log.name}",
             address,
             labels=engine.labels(self.id) | {"blackstart.role": FORWARDER},
-            host_config=self._host_config(binds=binds, port_bindings={port: ("127.0.0.1", port) for port in routers}),
+            host_config=self._host_config(parent_of_system(), binds=binds, port_bindings=published),
             ports=list(routers),
         )
         self._start(FORWARDER)
@@ -316,8 +319,9 @@ class DockerCluster(Cluster):
     def _image_files(self, image: str) -> dict[str, dict[str, str]]:
         return native.binds(self.api, image)
 
-    def _host_config(self, **settings: Any) -> Any:
+    def _host_config(self, cgroup_parent: str, **settings: Any) -> Any:
         return self.api.create_host_config(
+            cgroup_parent=cgroup_parent or None,
             network_mode=self.network,
             cap_drop=["ALL"],
             security_opt=["no-new-privileges"],
@@ -365,7 +369,8 @@ class DockerCluster(Cluster):
     ) -> None:
         labels = engine.labels(self.id) | {"blackstart.az": az, "blackstart.role": "client", "blackstart.name": name}
         # An init, because a process that is number 1 ignores the signals it has no handler for.
-        settings = {"environment": env, "labels": labels, "host_config": self._host_config(binds=binds, init=True)}
+        host_config = self._host_config(parent_of_load(), binds=binds, init=True)
+        settings = {"environment": env, "labels": labels, "host_config": host_config}
         self._create(name, self.state.images["load"], argv, str(log), address, **settings)
 
     def _free_client(self, az: str, canary: bool) -> tuple[str, str]:

@@ -28,6 +28,7 @@ from chaos.machines.agent.host import DirectHost, HostError, is_root
 from chaos.machines.agent.processes import Process
 from chaos.machines.docker.images.builder import Progress
 from chaos.machines.errors import NEEDS_LINUX, RuntimeFailed, tail
+from chaos.machines.weight.parents import add_to_system
 from cluster.core.formats import NEWEST
 from cluster.runtime import forwarder, releases, state
 from cluster.runtime.base import (
@@ -246,6 +247,8 @@ class LocalCluster(Cluster):
                 [*launcher, *item.argv], stdin=subprocess.PIPE, stdout=log, stderr=log, env=env, start_new_session=True
             )
         (cgroup / "cgroup.procs").write_text(str(child.pid))
+        if item.name in self.nodes:
+            add_to_system(child.pid)
         return child
 
     def _wait_unshared(self, children: Mapping[str, subprocess.Popen[bytes]], logs: Mapping[str, Path]) -> None:

@@ -19,6 +19,7 @@ from blackstart.errors import ExitCode, InputError
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.following.ending import show_ending
 from chaos.commands.operating.accept import AcceptOption
+from chaos.commands.operating.cpu_weight import CpuWeight, weighted_for
 from chaos.commands.operating.environment import RunningOption, TargetsOption, environment_of
 from chaos.commands.options import ForceOption
 from chaos.commands.run import play
@@ -59,6 +60,7 @@ def suite(
     out: Annotated[Path, typer.Option(help="Where the suite's directory goes.")] = Path("runs"),
     dry: Annotated[bool, typer.Option("--dry", help="Print the plans and stop: nothing is touched.")] = False,
     force: ForceOption = False,
+    cpu_weight: CpuWeight = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print suite.json on stdout, a line each round.")] = False,
 ) -> None:
     """Run playbooks in sequence on one deployment, without prompting. All are validated first."""
@@ -79,7 +81,7 @@ def suite(
     environment.confirm(force=force)
     everything: list[Played] = []
     due = 0.0
-    with signals_interrupt():
+    with signals_interrupt(), weighted_for(environment, plans[0], cpu_weight):
         for _ in itertools.count() if every and not rounds else range(rounds or 1):
             wait_until(due)
             it.await_hours(plans[0])

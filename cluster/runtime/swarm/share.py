@@ -61,9 +61,9 @@ class Share(DockerCluster):
     def _image_files(self, image: str) -> dict[str, dict[str, str]]:
         return {}
 
-    def _host_config(self, **settings: Any) -> Any:
+    def _host_config(self, cgroup_parent: str, **settings: Any) -> Any:
         binds = {(self._files + it if it.startswith("/") else it): to for it, to in settings.pop("binds").items()}
-        return super()._host_config(binds=binds, **settings)
+        return super()._host_config(cgroup_parent, binds=binds, **settings)
 
     def create_nodes(self) -> None:
         """Upload the nodes' configurations and any seeded bugs to the engine, and create their containers."""

@@ -23,6 +23,7 @@ from chaos.machines.agent.targetops import (
     services,
     units,
     volumes,
+    weights,
 )
 
 __all__ = [
@@ -40,4 +41,5 @@ __all__ = [
     "services",
     "units",
     "volumes",
+    "weights",
 ]

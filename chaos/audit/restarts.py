@@ -93,7 +93,7 @@ class Restarts:
                 self._sandbox.stop_containers(wave)
             yield
             for services, wave in zip(waves, containers, strict=True):
-                for container in wave:
+                for container in self._sandbox.with_sidecars(wave):
                     self._sandbox.start(container)
                 if troubles := self.troubles(services, self._patience_s, awaits_starts=True):
                     raise NotRestarted(f"after a restart, {_in_words(troubles)}")

@@ -10,6 +10,7 @@ import typer
 from blackstart.errors import InputError
 from chaos.commands.compose.flags import Allowed, Journeys, Profiles, Skipped
 from chaos.commands.deployer import Exploration, deployer
+from chaos.commands.operating.cpu_weight import CpuWeight
 from chaos.commands.operating.environment import TargetsOption, ValuesOption
 
 app = typer.Typer(add_completion=False)
@@ -54,6 +55,7 @@ def explore(
     profiles: Profiles = None,
     skipped: Skipped = None,
     allowed: Allowed = None,
+    cpu_weight: CpuWeight = None,
     out: Annotated[Path, typer.Option(help="Where results are saved.")] = Path("runs/explore"),
     as_json: Annotated[bool, typer.Option("--json", help="Print the summary as JSON on stdout.")] = False,
     seeds: Annotated[int | None, _of_database(min=1, help="how many seeds to play: 300, with --plants 2000.")] = None,
@@ -96,6 +98,7 @@ def explore(
     request = exploring.Request(
         files or [], targets, _seconds(length or SEARCH), seed, REPEATS if repeats is None else repeats, resume,
         in_place, reset, values or [], journeys or [], profiles or [], skipped or [], allowed or [], out, as_json,
+        cpu_weight,
     )  # fmt: skip
     raise typer.Exit(exploring.explore(request))
 

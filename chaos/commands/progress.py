@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import re
+import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from rich.console import Console
 from rich.status import Status
 
-from chaos.commands.terminal import console
+from blackstart._shared.background import in_background
+from chaos.commands.terminal import TextConsole, console
+from reports.phrases import span
 
 COUNT_EVERY_S = 10.0
 """Minimum interval between lines that differ only in numbers."""
+SILENCE_S = 8.0
 
 
 def redraws(out: Console) -> bool:
@@ -56,3 +60,18 @@ def working(text: str) -> Iterator[Working]:
     plain = Working(out, None)
     plain.update(text)
     yield plain
+
+
+@contextmanager
+def never_silent(step: Callable[[], str]) -> Iterator[None]:
+    """Within the block, say which ``step`` is being done whenever nothing has been printed for a while."""
+    began_s = time.monotonic()
+
+    def watch(closing: threading.Event) -> None:
+        while not closing.wait(SILENCE_S / 16):
+            now_s = time.monotonic()
+            if now_s > max(began_s, TextConsole.printed_s) + SILENCE_S:
+                console().print(f"  ... {span(now_s - began_s)}: {step()}", style="dim", markup=False, soft_wrap=True)
+
+    with in_background(watch, "progress"):
+        yield

@@ -24,6 +24,7 @@ from chaos.commands.following.run_page import NAME as LIVE_PAGE
 from chaos.commands.following.run_page import RunPage
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.catalogue import require_playbook
+from chaos.commands.operating.cpu_weight import CpuWeight, weighted_for
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
@@ -95,6 +96,7 @@ def run(
     notify: NotifyOption = None,
     silence: SilenceOption = False,
     repeats: RepeatOption = None,
+    cpu_weight: CpuWeight = None,
     port: PortOption = 0,
     public_url: PublicUrlOption = "",
     compose: ComposeOption = None,
@@ -122,7 +124,7 @@ def run(
         if private_copy is not None:
             if port and not (dry or repeats):
                 bound(port).close()  # a port that is taken is refused before the copy takes its time to start
-            environment = stack.enter_context(private_copy.started_for(playbook, values or (), out))
+            environment = stack.enter_context(private_copy.started_for(playbook, values or (), out, cpu_weight))
         prepared = environment.prepare(playbook, seed, values or ())
         people = results() if dry else console()
         audience = audience_of(notify, prepared, people, silence=silence)
@@ -134,6 +136,8 @@ def run(
         if dry:
             return
         environment.confirm(force=force)
+        if not keep:  # or the cluster would keep the weight
+            stack.enter_context(weighted_for(environment, prepared, cpu_weight))
         if repeats:
             _refuse_questions(prepared, no_human=no_human)
             player = Player(environment, options, values or ())

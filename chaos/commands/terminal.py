@@ -2,6 +2,7 @@
 
 import re
 import sys
+import time
 from collections.abc import Iterable
 from typing import IO, Any, cast
 
@@ -39,6 +40,13 @@ class TextConsole(Console):
 
     Foreign text inside markup still needs ``rich.markup.escape``, or it could lose its brackets and gain a colour.
     """
+
+    printed_s = 0.0
+    """When any of them has last printed, on the monotonic clock."""
+
+    def print(self, *objects: Any, **options: Any) -> None:
+        TextConsole.printed_s = time.monotonic()
+        super().print(*objects, **options)
 
     def render_str(self, text: str, **options: Any) -> Text:
         # Already here, so that tables measure what will be shown.

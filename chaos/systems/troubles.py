@@ -48,6 +48,6 @@ class LoadFails(Deviation):
     ``request_error`` is that of the request that shows it, as a history records it; empty if no request has failed.
     """
 
-    def __init__(self, message: str, request_error: str, *, hint: str | None = None) -> None:
-        super().__init__(message, hint=hint)
+    def __init__(self, message: str, request_error: str) -> None:
+        super().__init__(message)
         self.request_error = request_error

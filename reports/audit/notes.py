@@ -11,11 +11,12 @@ from collections.abc import Iterator
 from blackstart.excuses import Excused
 from reports.audit.result import AlertOutcome, Audit, Dependency, Outcome
 from reports.checkers.application_writes import all_there, fates_in_words
-from reports.phrases import counted, listed, shortened
+from reports.phrases import counted, listed, shortened, span
 from reports.rehearsals import UNCLEAN_STOP
 
 CONTROLS = "Would a loss have been seen?"
 ALERTS, DEPENDENCIES, NOT_TESTED, EXCUSED = "Your alerts", "Dependencies", "Not tested", "Excused"
+TIME = "Time"
 REASONS_MAX = 3
 
 
@@ -47,6 +48,7 @@ def notes(audit: Audit) -> Iterator[tuple[str, list[str]]]:
         "Retries": [line for outcome in audit.experiments for line in outcome.retries],
         "No restart policy": _restart_policies(audit),
         "Unclean stops": _unclean_stops(audit),
+        TIME: _times(audit),
         NOT_TESTED: _not_tested(audit),
         EXCUSED: [f"{use.what.rstrip('.')} [{use.excuse}]" for use in _excused(audit)],
     }
@@ -128,6 +130,11 @@ def _journeys(audit: Audit) -> list[str]:
         if outcome.journey and outcome.settings:
             lines.append(f"With {listed(outcome.settings)}, a write could still be lost when {outcome.title}.")
     return lines
+
+
+def _times(audit: Audit) -> list[str]:
+    phases = [f"{time.phase} {span(time.seconds)}" for time in audit.times]
+    return [f"{span(audit.seconds)} in all: {', '.join(phases)}."] if phases else []
 
 
 def _not_tested(audit: Audit) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -22,7 +23,7 @@ from reports.render.run import stored_run
 
 COLUMN, ROW, BOX_HEIGHT = 140, 104, 44
 ROUTE_COLUMNS_MAX = 6
-SHOWN_ELSEWHERE = (notes.ALERTS, notes.DEPENDENCIES, notes.NOT_TESTED, notes.EXCUSED)
+SHOWN_ELSEWHERE = (notes.ALERTS, notes.DEPENDENCIES, notes.NOT_TESTED, notes.EXCUSED, notes.TIME)
 OF_WRITES = ("loss", "duplicate", "late")
 """The kinds of finding that a single write can show."""
 
@@ -129,7 +130,15 @@ def _sections(audit: Audit, new: list[Finding]) -> Iterator[Section]:
             yield _controls(audit, sentences)
         elif title not in SHOWN_ELSEWHERE:
             yield list_section(as_id(title.lower()), title, title, sentences)
+    if audit.times:
+        yield _times(audit)
     yield claims_section(audit.claims, [audit.headline])
+
+
+def _times(audit: Audit) -> Section:
+    longest = max(audit.times, key=attrgetter("seconds"))
+    heading = f"The audit took {span(audit.seconds)}, of which {span(longest.seconds)} went to {longest.phase}"
+    return Section("time", "Time", heading, html("audit/times", audit=audit, longest_s=longest.seconds or 1))
 
 
 def _controls(audit: Audit, sentences: list[str]) -> Section:

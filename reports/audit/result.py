@@ -325,6 +325,15 @@ class Dependency(msgspec.Struct, frozen=True):
     advice: str = ""
 
 
+class TimeSpent(msgspec.Struct, frozen=True):
+    """How long one phase of an audit took."""
+
+    phase: str
+    seconds: float
+    detail: str = ""
+    """What the copies have done meanwhile, all of them together."""
+
+
 class Audit(msgspec.Struct, kw_only=True):
     """The result of an audit: the contents of ``audit.json``."""
 
@@ -341,6 +350,7 @@ class Audit(msgspec.Struct, kw_only=True):
     rehearsal_options: dict[str, str] = {}
     """By experiment, the option that asks for it."""
     seconds: float = 0.0
+    times: list[TimeSpent] = []
     copies: int = 1
     beyond_budget: int = 0
     """How many experiments ``--budget`` has left out."""

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import math
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
 
 from blackstart.errors import Interrupted
 from blackstart.excuses import Excused
@@ -17,17 +21,17 @@ from chaos.audit.judging.findings import Findings, unsafe_settings
 from chaos.audit.judging.observation import Observation
 from chaos.audit.judging.records import (
     Record,
-    aimed_at_commits,
     needs_replay_for_doubt,
     records_of,
     unchecked_writes,
+    with_enough_writes,
     without_a_list,
 )
 from chaos.audit.judging.suspects import Suspect, loss_id
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
-from chaos.audit.planning.playbooks import AFTER_S
-from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
+from chaos.audit.planning.playbooks import AFTER_S, duration_s
+from chaos.audit.planning.series import LOST_PERCENT, REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
 from chaos.audit.playing.runner import Runner
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -38,6 +42,26 @@ CUTS_MAX = 6
 """A store that syncs periodically loses nothing if its power fails just after a sync, so one cut may not show it."""
 CUTS_UNDER_JOURNEYS = 3
 """For data of which it is not known how it is synced."""
+OUT_OF_TIME = "; there was no time to play it again, which a longer --budget gives"
+
+
+@dataclass
+class Examined:
+    """The plays of one experiment so far, and the time that they have taken."""
+
+    plays: list[Analysis]
+    seconds: float = 0.0
+    was_lengthened: bool = False
+    was_replayed_for_writes: bool = False
+    was_explained: bool = False
+
+
+class FurtherPlay(NamedTuple):
+    """A play that could close a gap of an experiment."""
+
+    purpose: Literal["more writes", "recovery", "checked writes"]
+    experiment: Experiment
+    why: str
 
 
 class Auditor:
@@ -61,8 +85,8 @@ class Auditor:
         self._turns = turns
         self._alone = False
         """Whether the present experiment has the machine to itself."""
-        self._damaged = False
-        """Whether the copy must be replaced before the next play."""
+        self._until_s = math.inf
+        """When the time for the present experiment ends, beside the budget."""
         self._unverified = False
         """Whether a play has looked at only a part of the copy."""
 
@@ -70,60 +94,118 @@ class Auditor:
         playbook, targets = (str(path.relative_to(self._runner.directory)) for path in self._runner.files(experiment))
         return playbook, targets
 
-    def examine(self, experiment: Experiment) -> None:
-        """Play an experiment, and again for each new suspect. However that ends, the result has what was seen."""
+    def examine(self, experiment: Experiment) -> Examined | None:
+        """Play an experiment, and again for each new suspect. However that ends, the result has what was seen.
+
+        If further plays could close a gap, it is returned for :meth:`close_gaps`, and only its findings are added.
+        """
         if experiment.alerts:
             self._examine_alerts(experiment)
-            return
+            return None
         if experiment in REHEARSALS:
             self._examine_rehearsal(experiment)
-            return
-        began = boot_s()
-        self._alone = False
-        plays = self._play(experiment, self._first_wait_s(experiment))
+            return None
+        began_s = boot_s()
+        self._alone, self._until_s = False, math.inf
+        examined = Examined(self._play_first(experiment))
+        with self._reporting(examined, began_s):
+            self._cut_often_enough(experiment, examined.plays)
+            self._confirm_suspects(examined.plays)
+        if self._further_play(examined) is None:
+            self.settle(examined)
+            return None
+        return examined
+
+    def close_gaps(self, examined: Examined, until_s: float) -> None:
+        """Add further plays that end by a time, as long as one could close a gap."""
+        plays, name = examined.plays, examined.plays[0].experiment.name
+        self._alone, self._until_s = False, until_s
+        with self._reporting(examined, boot_s()):
+            while (further := self._further_play(examined)) and self._has_time_for(further.experiment):
+                self._runner.sandbox.say(f"playing {name} again: {further.why}")
+                examined.was_lengthened |= further.purpose == "more writes"
+                if further.purpose == "checked writes":
+                    examined.was_replayed_for_writes = True
+                    self._runner.spoil()  # as after a limit on logins
+                wait_s = self._full_wait_s if further.purpose == "recovery" else self._first_wait_s
+                plays += self._play(further.experiment, wait_s(further.experiment))
+                self._confirm_suspects(plays)
+        self.settle(examined)
+
+    def settle(self, examined: Examined) -> None:
+        """Add the figures and gaps of an experiment that will not be played again."""
+        advice = OUT_OF_TIME if self._further_play(examined) else ""
+        with self._turns.result:
+            self._findings.settle(examined.plays, advice).seconds = round(examined.seconds, 1)
+
+    @contextmanager
+    def _reporting(self, examined: Examined, began_s: float) -> Iterator[None]:
+        """After the block, add the new findings and explain them. If it raises, add all that was seen."""
         try:
-            self._cut_often_enough(experiment, plays)
-            if (
-                self._may_show_more(plays)
-                and not without_a_list(plays)
-                and (why := self._findings.too_few_writes(plays))
-            ):
-                self._runner.sandbox.say(f"playing {experiment.name} again, for longer: {why}")
-                plays += self._play(aimed_at_commits(plays[-1]), self._first_wait_s(experiment))
-            self._settle_suspects_and_doubts(plays)
-            if self._may_show_more(plays) and (why := unchecked_writes(plays)):
-                self._runner.sandbox.say(f"playing {experiment.name} again: {why}")
-                self._damaged = True  # as after a limit on logins
-                plays += self._play(experiment, self._first_wait_s(experiment))
-        finally:
-            with self._turns.result:
-                outcome, new = self._findings.settle(plays)
-        if any(suspect.kind == "loss" for play in plays for suspect in play.suspects):
-            self._explain_loss(experiment)
-        outcome.seconds = round(boot_s() - began, 1)
+            try:
+                yield
+            finally:
+                with self._turns.result:
+                    new = self._findings.report(examined.plays)
+            has_loss = any(suspect.kind == "loss" for play in examined.plays for suspect in play.suspects)
+            if has_loss and not examined.was_explained:
+                examined.was_explained = True
+                self._explain_loss(examined.plays[0].experiment)
+        except BaseException:
+            self.settle(examined)
+            raise
+        examined.seconds += boot_s() - began_s
         for finding in new:
             self._found(finding)
 
-    def _settle_suspects_and_doubts(self, plays: list[Analysis]) -> None:
-        """Add further plays, as long as one can confirm or clear a suspect, or show that the project recovers."""
+    def _play_first(self, experiment: Experiment) -> list[Analysis]:
+        if experiment.at_commits:
+            plays = self._play_undisturbed(experiment, self._first_wait_s(experiment))
+            if not plays[-1].trouble:
+                return plays
+            # As with TLS, which hides the commits.
+            self._runner.sandbox.say(f"playing {experiment.name} on all responses: {plays[-1].trouble}")
+            experiment = experiment._replace(at_commits=False, lost_percent=LOST_PERCENT)
+        return self._play(experiment, self._first_wait_s(experiment))
+
+    def _further_play(self, examined: Examined) -> FurtherPlay | None:
+        plays = examined.plays
+        first, latest = plays[0].experiment, plays[-1]
+        lasting = [record for record in records_of(plays) if record.best.suspect.lasting and record.is_finding()]
+        if lasting:
+            return None  # a project that stays broken would leave the same gap
+        if not (examined.was_lengthened or without_a_list(plays)) and (why := self._findings.too_few_writes(plays)):
+            round_trips = self._layout.round_trips.get((first.caller, first.service), 0.0)
+            if longer := with_enough_writes(latest, round_trips):
+                return FurtherPlay("more writes", longer, why)
+        if latest.doubt and needs_replay_for_doubt(plays):
+            return FurtherPlay("recovery", _without_more_writes(latest.experiment, first), latest.doubt.why)
+        if not examined.was_replayed_for_writes and (why := unchecked_writes(plays)):
+            return FurtherPlay("checked writes", first, why)
+        return None
+
+    def _has_time(self) -> bool:
+        return self._turns.has_time() and boot_s() < self._until_s
+
+    def _has_time_for(self, experiment: Experiment) -> bool:
+        planned_s = duration_s(experiment, self._layout, self._runner.timeout_s)
+        return self._turns.has_time() and boot_s() + planned_s < self._until_s
+
+    def _confirm_suspects(self, plays: list[Analysis]) -> None:
+        """Add further plays, as long as one can confirm or clear a suspect."""
         name = plays[0].experiment.name
-        while self._turns.has_time():
-            if suspects := [record.best.suspect for record in self._unsettled(plays)]:
-                self._runner.sandbox.say(f"playing {name} again, to confirm {listed([one.id for one in suspects])}")
-                plays += self._replay(plays, suspects)
-            elif (doubt := plays[-1].doubt) and needs_replay_for_doubt(plays) and self._may_show_more(plays):
-                self._runner.sandbox.say(f"playing {name} again: {doubt.why}")
-                plays += self._play(plays[-1].experiment, self._full_wait_s(plays[-1].experiment))
-            else:
-                return
+        while self._has_time() and (suspects := [record.best.suspect for record in self._unsettled(plays)]):
+            self._runner.sandbox.say(f"playing {name} again, to confirm {listed([one.id for one in suspects])}")
+            plays += self._replay(plays, suspects)
 
     def _examine_alerts(self, experiment: Experiment) -> None:
         """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
-        self._damaged |= not self._runner.is_fresh
+        if not self._runner.is_fresh:
+            self._runner.spoil()
         self.repair()
         with self._turns.take():
             seen = self._runner.play(experiment, AFTER_S)
-        self._damaged = True
+        self._runner.spoil()
         with self._turns.result:
             finding = add_grade(self._result, experiment, seen, is_required=self.requires_alerts)
         if finding is not None:
@@ -136,7 +218,7 @@ class Auditor:
             self.repair(experiment)
         with self._turns.take(alone=experiment == SURGE_EXPERIMENT):
             examination = examine(self._runner, experiment, self._recovery_s)
-        self._damaged = True
+        self._runner.spoil()
         with self._turns.result:
             if examination.outcome is not None:
                 examination.outcome.seconds = round(boot_s() - began, 1)
@@ -152,17 +234,13 @@ class Auditor:
         """Replace the copy if a play has spoilt it, or spoilt more than ``experiment`` can do without."""
         needs_everything = experiment is not None and not experiment.uses_client(self._layout)
         with self._turns.take():
-            if self._unverified and needs_everything and not self._damaged:
-                self._damaged, self._unverified = not self._runner.works(), False
-            if self._damaged:
-                self._runner.sandbox.say("starting the copy afresh")
-                self._runner.restart()
-                self._damaged = self._unverified = False
-
-    def _may_show_more(self, plays: Sequence[Analysis]) -> bool:
-        """Whether another play could close a gap. A project that stays broken would leave the same one."""
-        lasting = [record for record in records_of(plays) if record.best.suspect.lasting and record.is_finding()]
-        return self._turns.has_time() and not lasting
+            if self._unverified and needs_everything and not self._runner.is_spoilt:
+                self._unverified = False
+                if not self._runner.works():
+                    self._runner.spoil()
+            if self._runner.is_spoilt:
+                self._unverified = False
+                self._runner.make_usable()
 
     def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
         latest = plays[-1]
@@ -239,8 +317,11 @@ class Auditor:
             excused += analysis.excused
             if not analysis.trouble:
                 break
-            self._damaged = attempt > 0 or follows_writes or analysis.seen.has_left_a_fault
-            if not self._turns.has_time():
+            if analysis.is_refused:
+                self._runner.origin.give_up()  # what the load has used up may be counted in the template's data
+            if attempt > 0 or follows_writes:
+                self._runner.spoil()
+            if not self._has_time():
                 break
             self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
@@ -287,13 +368,14 @@ class Auditor:
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s))
         if analysis.suspects:
             self._runner.add_log_files(analysis.seen)
-        self._damaged = analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy)
+        if analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy):
+            self._runner.spoil()
         self._unverified |= experiment.writes
         return analysis
 
     def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> list[Analysis]:
         """Play again, and for long enough if a play was too short for a suspect."""
-        experiment = plays[-1].experiment
+        experiment = _without_more_writes(plays[-1].experiment, plays[0].experiment)
         too_short = [suspect for suspect in suspects if not suspect.conclusive]
         if any(suspect.kind == "hang" for suspect in too_short):
             experiment = experiment._replace(longer_s=experiment.longer_s + self._runner.timeout_s)
@@ -320,7 +402,6 @@ class Auditor:
     def _try_settings(self, experiment: Experiment, store: Store, safe: list[str]) -> str:
         """Play again with the settings that sync every write, and say what that changed."""
         self._runner.sandbox.say(f"playing {experiment.name} again with {listed(safe)}")
-        self._damaged = True  # it no longer has the user's settings
         try:
             if not self._restart_safely(experiment.service, store):
                 return f"Its start script does not let the audit try {listed(safe)}."
@@ -328,6 +409,8 @@ class Auditor:
             raise
         except Exception as error:  # each driver has its own
             return f"Trying {listed(safe)} failed: {self._runner.sandbox.project.redact(str(error))}"
+        finally:
+            self._runner.spoil()  # it no longer has the user's settings
         again = self._analyse(experiment, self._runner.play(experiment, self._recovery_s))
         if again.seen.writes is None:
             return f"The run with {listed(safe)} proved nothing."
@@ -347,3 +430,8 @@ class Auditor:
             connect(sandbox, name, store).sync_every_write()
         # A new connection, because some settings apply only to later sessions.
         return not connect(sandbox, name, store).persistence().unsafe
+
+
+def _without_more_writes(latest: Experiment, first: Experiment) -> Experiment:
+    """The experiment to repeat. Only a duplicate needs responses to be lost for long, and one sighting proves that."""
+    return first if first.fault == "response-lost" else latest

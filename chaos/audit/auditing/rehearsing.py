@@ -26,8 +26,6 @@ def examine(runner: Runner, experiment: Experiment, recovery_s: float) -> Examin
     try:
         if experiment == SURGE_EXPERIMENT:
             return of_surge(*surge.play(runner))
-        if not runner.layout.traffic.creating_journeys():
-            raise Deviation("it needs a --journey whose writes create something")
         if experiment != UPGRADE_EXPERIMENT:
             return of_checks(experiment, runner.play(experiment, recovery_s), runner.layout)
         with on_older_release(runner) as older:

@@ -48,8 +48,6 @@ class Result(NamedTuple):
 def play(runner: Runner) -> Result:
     """Raises :class:`Deviation` if nothing can be said. The copy is spoilt afterwards."""
     sandbox, layout = runner.sandbox, runner.layout
-    if not layout.traffic.urls:
-        raise Deviation("the load has no route to GET; give one with --url")
     measured = capacity.measure(sandbox, layout.traffic)
     plan, seen, ending = _overload(runner, measured)
     setting = _in_words(measured, plan)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from blackstart.excuses import Excuse
+from chaos.audit.controls.scope import is_counted_queue
 from chaos.audit.model.layout import Layout, Place
 from chaos.audit.planning.gaps import Gap, on_volume
 from reports.audit.result import Control, volumes_in_words
@@ -38,19 +39,27 @@ def _label_of(place: Place, layout: Layout) -> str:
 def _of_volume(place: Place, control: Control, controls: Sequence[Control], layout: Layout) -> Gap:
     name, _ = place
     why = f"no journey noticed a planted loss of {volumes_in_words([place])}: {_cause(control, controls, layout)}"
-    gap = Gap(_label_of(place, layout), why, on_volume(name))
-    store = layout.store_of(name)
-    if store is not None and store.is_queue and layout.has_client(name):
-        why = f"{name} is a queue, so its losses are counted with the audit's own writes"
-        return gap._replace(fact=why, excuse=Excuse.DRAINED_QUEUE.of(why))
-    return gap
+    if is_counted_queue([place], layout):
+        return _of_queue(place, layout)
+    return Gap(_label_of(place, layout), why, on_volume(name))
+
+
+def of_queues(unplayed: Sequence[Sequence[Place]], layout: Layout) -> list[Gap]:
+    """The excused gaps of the queues among some groups of volumes that have had no control."""
+    return [_of_queue(group[0], layout) for group in unplayed if is_counted_queue(group, layout)]
+
+
+def _of_queue(place: Place, layout: Layout) -> Gap:
+    name, _ = place
+    why = f"{name} is a queue, so its losses are counted with the audit's own writes"
+    return Gap(_label_of(place, layout), why, on_volume(name), Excuse.DRAINED_QUEUE.of(why))
 
 
 def _cause(control: Control, controls: Sequence[Control], layout: Layout) -> str:
     """What probably hides the loss, and what to do."""
     if control.trouble:
         return control.trouble
-    if not _blind_journeys(controls, layout):
+    if not blind_journeys(controls, layout):
         sources = [place for other in controls if other.noticed_by for place in other.volumes]
         return f"their reads come from {volumes_in_words(sources)}; give a --journey whose data is kept here"
     if not layout.callers_and_caches:
@@ -62,7 +71,7 @@ def _cause(control: Control, controls: Sequence[Control], layout: Layout) -> str
     return "the reads probably come from files in a container, such as a cache on disk; read by a route without one"
 
 
-def _blind_journeys(controls: Sequence[Control], layout: Layout) -> list[str]:
+def blind_journeys(controls: Sequence[Control], layout: Layout) -> list[str]:
     noticing = {source for control in controls for source in control.noticed_by}
     return [source for source in layout.traffic.journeys if source not in noticing]
 
@@ -71,7 +80,7 @@ def _of_journeys(controls: Sequence[Control], layout: Layout) -> Iterator[Gap]:
     """Whatever the fault, it proves little that such a journey finds its writes."""
     troubles = [control.trouble for control in controls if control.trouble]
     cause = next(iter(troubles), "read by a route without a cache")
-    for source in _blind_journeys(controls, layout):
+    for source in blind_journeys(controls, layout):
         why = f"{source} has noticed no planted loss, so it may not notice a real one; {cause}"
         if not controls:
             why = f"no loss could be planted for {source}, since no volume has data; keep its data on one"

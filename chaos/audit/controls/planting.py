@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from blackstart.errors import Deviation
+from chaos.audit.controls.writing import PATIENCE_S, ControlWriter
 from chaos.audit.model.layout import Place
 from chaos.audit.playing.runner import Runner
 from loadgen.journey.final_reads import Sightings
@@ -18,16 +19,13 @@ from loadgen.journey.list_gaps import SAME_TIME_S
 from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
 from loadgen.journey.updates import Shown, read_item
-from loadgen.journey.verification import RETRY_S, NotRestarted, Verification, sightings_in, write_some
-from loadgen.journey.visitor import ValueLog
+from loadgen.journey.verification import RETRY_S, NotRestarted
 from loadgen.workloads.journey import Written
 from reports.audit.result import Control, volumes_in_words
 from reports.rundir.clock import boot_s
 
 KEPT, UNREAD, READ, LATER = 2, 6, 2, 2
 """The numbers of each journey's writes. The unread ones are many, because their ids may be given out again."""
-SETTLE_S = 0.0
-PATIENCE_S = 10.0
 
 
 class Writes(NamedTuple):
@@ -40,23 +38,19 @@ class Writes(NamedTuple):
     """Both are lost. Only these have been read before, as the load reads some."""
 
 
-def plant_losses(runner: Runner, groups: Sequence[Sequence[Place]]) -> list[Control]:
-    """Play the control of each group of volumes. The copy is new afterwards."""
-    controls = []
-    for places in groups:
-        runner.sandbox.say(f"making {volumes_in_words(places)} lose data, to see whether the journeys notice")
-        began_s = boot_s()
-        control = Control(volumes=list(places))
-        try:
-            _Planting(runner, control).play()
-        except (NotRestarted, Deviation) as error:
-            control.trouble = runner.sandbox.project.redact(str(error))
-        if control.missing or control.trouble or places is groups[-1]:
-            runner.sandbox.say("starting the copy afresh")
-            runner.restart()
-        control.seconds = round(boot_s() - began_s, 1)
-        controls.append(control)
-    return controls
+def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
+    """Play the control of one group of volumes, on a fresh copy. That is spoilt afterwards."""
+    began_s = boot_s()
+    control = Control(volumes=list(places))
+    runner.make_fresh()
+    runner.spoil()
+    runner.sandbox.say(f"making {volumes_in_words(places)} lose data, to see whether the journeys notice")
+    try:
+        _Planting(runner, control).play()
+    except (NotRestarted, Deviation) as error:
+        control.trouble = runner.sandbox.project.redact(str(error))
+    control.seconds = round(boot_s() - began_s, 1)
+    return control
 
 
 class _Planting:
@@ -65,14 +59,15 @@ class _Planting:
     def __init__(self, runner: Runner, control: Control) -> None:
         self._runner = runner
         self._control = control
-        self._trials = {trial.terms.source: trial for trial in runner.proven_journeys()}
+        self._writer = ControlWriter(runner)
+        self._trials = self._writer.trials
 
     def play(self) -> None:
         restarts, places = self._runner.restarts, self._control.volumes
-        kept = self._write(KEPT)
+        kept = self._writer.write_with_each(KEPT)
         restarts.save(places)
         self._runner.sandbox.sleep(SAME_TIME_S)  # or a list could not tell which writes are older
-        doomed = self._write(UNREAD + READ)
+        doomed = self._writer.write_with_each(UNREAD + READ)
         writes = {source: Writes(kept[source], doomed[source][:UNREAD], doomed[source][UNREAD:]) for source in kept}
         for source, trial in self._trials.items():
             for written in writes[source].read:
@@ -85,8 +80,8 @@ class _Planting:
             if trial.terms.updates:
                 self._judge_update(trial, doomed[source][-1])
             else:  # the load, too, goes on after a fault
-                everything += [*kept[source], *doomed[source], *_write_with(trial, LATER)]
-        sightings = self._read(everything) if everything else {}
+                everything += [*kept[source], *doomed[source], *self._writer.write(source, LATER)]
+        sightings = self._writer.read(everything) if everything else {}
         for source, trial in self._trials.items():
             if not trial.terms.updates:
                 self._judge(source, writes[source], sightings)
@@ -107,33 +102,6 @@ class _Planting:
             control.planted += 1
             control.missing += 1
 
-    def _write(self, count: int) -> dict[str, list[Written]]:
-        """Write with each journey, and wait until the work in the background must be done."""
-        writes = {}
-        for source, trial in self._trials.items():
-            writes[source] = _write_with(trial, count)
-            if len(writes[source]) < count:
-                self._runner.restarts.restart_callers()  # they may never reconnect to a store that was stopped
-                writes[source] = _write_with(trial, count)
-            if len(writes[source]) < count:
-                raise Deviation(f"{source} cannot write")
-        self._runner.sandbox.sleep(max(of_source[-1].due_s for of_source in writes.values()) - boot_s())
-        return writes
-
-    def _read(self, writes: Sequence[Written]) -> Sightings:
-        verification = Verification(
-            lambda source, value_log: self._trials[source].new_visitor(value_log),
-            SETTLE_S,
-            PATIENCE_S,
-            self._runner.sandbox.say,
-        )
-        value_log = ValueLog(None)
-        if not self._runner.layout.callers_and_caches:
-            return verification.sightings_of(writes, value_log)
-        return sightings_in(
-            verification.read_past_caches(writes, value_log, value_log, self._runner.restarts.restart_callers)
-        )
-
     def _judge(self, source: str, writes: Writes, sightings: Sightings) -> None:
         control = self._control
         earlier = [sightings[written.value] for written in writes.kept]
@@ -150,7 +118,3 @@ class _Planting:
         control.noticed_by.append(source)
         control.planted += len(planted)
         control.missing += sum(not sightings[written.value] for written in planted)
-
-
-def _write_with(trial: Trial, count: int) -> list[Written]:
-    return write_some(trial.visitor, trial.terms, count, PATIENCE_S)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from chaos.audit.model.layout import Layout, Link, Place
+from chaos.audit.planning.series import RESTORE_EXPERIMENT, SURGE_EXPERIMENT, Experiment
 
 
 def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[Place]]:
@@ -17,6 +18,38 @@ def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[P
             if disk.has_data:
                 groups = _with_place(groups, (name, disk.path), layout)
     return sorted(groups, key=lambda group: layout.store_of(group[0][0]) is None)
+
+
+def needs_journeys(layout: Layout, experiments: Sequence[Experiment] | None) -> bool:
+    """Whether a journey judges one of the experiments. None stands for any fault."""
+    if not layout.traffic.journeys:
+        return False
+    if experiments is None:
+        return True
+    return any(not (one.uses_client(layout) or one == SURGE_EXPERIMENT) for one in experiments)
+
+
+def needed_groups(
+    groups: Sequence[list[Place]], layout: Layout, experiments: Sequence[Experiment] | None
+) -> list[list[Place]]:
+    """The groups of volumes whose data a journey must judge in one of the experiments. None stands for any fault."""
+    judged = [group for group in groups if not is_counted_queue(group, layout)]
+    if experiments is None or RESTORE_EXPERIMENT in experiments:
+        return judged
+    struck = set()
+    for experiment in experiments:
+        if (disk := experiment.disk(layout)) is not None and not experiment.uses_client(layout):
+            struck.add((experiment.service, disk.path))
+    return [group for group in judged if not struck.isdisjoint(group)]
+
+
+def is_counted_queue(group: Sequence[Place], layout: Layout) -> bool:
+    """Whether the volumes are a queue's, whose losses the audit counts with writes of its own."""
+    for name, _ in group:
+        store = layout.store_of(name)
+        if store is None or not (store.is_queue and layout.has_client(name)):
+            return False
+    return True
 
 
 def _with_place(groups: list[list[Place]], place: Place, layout: Layout) -> list[list[Place]]:

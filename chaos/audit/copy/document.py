@@ -17,7 +17,9 @@ NO_DNS = {"dns": ["127.0.0.1"], "dns_search": ["."], "dns_opt": ["timeout:1", "a
 to, older versions do not answer at all, not even for a service that is down."""
 PRE_START = "blackstart-pre-start"
 """The service that stands for a ``pre_start`` hook."""
-OF_THE_HOOKS_SERVICE = {*NO_DNS, "extra_hosts", "logging", "sysctls"}
+OF_THE_NETWORK = {*NO_DNS, "domainname", "expose", "extra_hosts", "hostname", "links", "networks"}
+"""Docker refuses these for a container that shares the network of another."""
+OF_THE_HOOKS_SERVICE = {*NO_DNS, "cgroup_parent", "extra_hosts", "logging", "network_mode", "sysctls"}
 
 
 def boot_mark(copy_id: str) -> str:
@@ -47,13 +49,16 @@ class Copy:
     """Those of another release, which keep their numbers."""
     backup: str = ""
     """If there is one, the directory that every container has at :data:`BACKUP`."""
+    images_of: str = ""
+    """The id of another copy, which has built the images and outlives this one."""
+    cgroup_parent: str = ""
 
     def image_of(self, name: str) -> str:
         """The service's image. One that the project builds gets a new tag, also where another service uses it."""
         builder = self._builder_of(name)
         if builder is None:
             return str(self.project.services[name].get("image", ""))
-        return f"{self.id}-{self.release}{list(self.project.services).index(builder)}"
+        return f"{self.images_of or self.id}-{self.release}{list(self.project.services).index(builder)}"
 
     def _builder_of(self, name: str) -> str | None:
         """The service that builds this one's image, if any does."""
@@ -103,7 +108,8 @@ class Copy:
         if builder := self._builder_of_image(service["image"]):
             service["image"] = self.image_of(builder)
         service["environment"] = (owner.get("environment") or {}) | (hook.get("environment") or {})
-        service["networks"] = list(owner["networks"])
+        if "networks" in owner:
+            service["networks"] = list(owner["networks"])
         service["volumes_from"] = [f"container:{container}"]
         return {**running, "services": {**running["services"], PRE_START: service}}
 
@@ -161,6 +167,10 @@ class Copy:
         for kind in ("post_start", "pre_stop"):  # these run in the service's own container
             if hooks := written.get(kind):
                 service[kind] = [_only(hook, HOOK_KEPT) for hook in hooks]
+        if self.cgroup_parent:
+            service["cgroup_parent"] = self.cgroup_parent
+        if name in self.project.sidecars():
+            service = _only(service, service.keys() - OF_THE_NETWORK) | _only(written, {"network_mode"})
         return service
 
     def _files(self) -> dict[str, Any]:

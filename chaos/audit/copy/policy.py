@@ -70,8 +70,10 @@ def refusals(project: Project) -> Iterator[tuple[str, str]]:
 
 def unsafe_settings(project: Project, name: str) -> list[Unsafe]:
     service = project.services[name]
+    # The network of another service of the copy is as private as one of its own.
+    keys = _without_key(service, "network_mode") if name in project.sidecars() else service
     return [
-        *_unknown_keys(service),
+        *_unknown_keys(keys),
         *_privileges(service),
         *_unsafe_hooks(service),
         *unsafe_mounts(service),

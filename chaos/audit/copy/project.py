@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
@@ -21,8 +21,10 @@ from blackstart.errors import InputError
 from chaos.machines.docker import engine
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
-SERVICES_MAX = 50
+SERVICES_MAX = 200
 HOOKS = ("pre_start", "post_start", "pre_stop")
+TIME_ZONE = "/etc/localtime"
+"""Mounted read-only, it is the link of the engine's own machine, wherever that leads there."""
 
 Service = dict[str, Any]
 
@@ -79,6 +81,14 @@ class Project:
                 if dependency["condition"] == "service_completed_successfully":
                     jobs.add(name)
         return jobs
+
+    def sidecars(self) -> dict[str, str]:
+        """The services that share the network of another, each with that one."""
+        owners = {name: network_owner(service) for name, service in self.services.items()}
+        return {name: owner for name, owner in owners.items() if owner in owners and not owners[owner]}
+
+    def sidecars_of(self, services: Collection[str]) -> list[str]:
+        return [name for name, owner in self.sidecars().items() if owner in services]
 
     def ports(self) -> Iterator[Port]:
         for name, service in self.services.items():
@@ -238,14 +248,26 @@ def _is_active(service: Service, profiles: Sequence[str]) -> bool:
 def dependencies(service: Service) -> dict[str, str]:
     """The services that must start before one, each with the condition that it waits for."""
     conditions = {link.partition(":")[0]: "service_started" for link in service.get("links", ())}
+    if owner := network_owner(service):
+        conditions[owner] = "service_started"
     for name, dependency in (service.get("depends_on") or {}).items():
         conditions[name] = dependency["condition"]
     return conditions
 
 
+def network_owner(service: Service) -> str:
+    """The service whose network this one shares; empty if there is none."""
+    kind, _, owner = str(service.get("network_mode") or "").partition(":")
+    return owner if kind == "service" else ""
+
+
 def declared_links(project: Project) -> list[tuple[str, str]]:
-    """Each service with one that it depends on."""
-    return [(name, other) for name, service in project.services.items() for other in service.get("depends_on", ())]
+    """Each service with one that it depends on. On the network, a sidecar is the service whose network it shares."""
+    owners = project.sidecars()
+    links = []
+    for name, service in project.services.items():
+        links += [(owners.get(name, name), owners.get(other, other)) for other in service.get("depends_on", ())]
+    return [(caller, called) for caller, called in dict.fromkeys(links) if caller != called]
 
 
 def replicas(service: Service) -> int:
@@ -259,9 +281,13 @@ def _mount(volume: str | dict[str, Any]) -> dict[str, Any]:
     if isinstance(volume, str):
         volume = _long_mount(volume)
     source = literal(volume.get("source") or "")
-    if volume["type"] == "bind":
+    if volume["type"] == "bind" and not is_time_zone(volume):
         source = os.path.realpath(source)
     return volume | {"source": source, "target": os.path.normpath(volume["target"])}
+
+
+def is_time_zone(mount: Mapping[str, Any]) -> bool:
+    return mount.get("source") == TIME_ZONE and bool(mount.get("read_only"))
 
 
 def _long_mount(text: str) -> dict[str, Any]:

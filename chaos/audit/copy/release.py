@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from blackstart.errors import InputError
 from chaos.audit.copy import policy
 from chaos.audit.copy.document import Copy
-from chaos.audit.copy.project import Project, literal
+from chaos.audit.copy.project import Project, is_time_zone, literal
 from chaos.audit.copy.storage import Storage
 from chaos.machines.docker.sharing import Inspected
 
@@ -61,7 +61,7 @@ def bind_sources(project: Project, name: str) -> list[tuple[str, bool]]:
     service = project.services[name]
     sources = []
     for mount in service["volumes"]:
-        if mount["type"] == "bind":
+        if mount["type"] == "bind" and not is_time_zone(mount):
             sources.append((mount["source"], not mount.get("read_only")))
     for section in policy.FILE_SECTIONS:
         for _, definition in policy.used(project, service, section):

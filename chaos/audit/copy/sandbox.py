@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from blackstart._shared import timekeeping
 from blackstart.errors import Deviation, Interrupted
@@ -21,13 +22,22 @@ from chaos.systems.troubles import Cause, Trouble
 from loadgen.journey.transport import Transport
 from reports.rundir.clock import boot_s
 
-START_S = 300.0
 LOG_LINES = 2000
 CHANGE_IT = "Or change the setting in a second Compose file, and name both."
 
 
 class PreStartFailed(Deviation):
     """A ``pre_start`` hook has failed. The hint has the end of its output."""
+
+
+class Template(NamedTuple):
+    """The data of a private copy at one moment, with which that copy or another of its project can start again."""
+
+    disks: Mapping[str, Any]
+    """By volume."""
+    files: Mapping[str, Any]
+    """By their paths on the host, the mounted files that were copied."""
+    reset_wall_s: float
 
 
 class Sandbox(ABC):
@@ -80,13 +90,22 @@ class Sandbox(ABC):
         """From now on, containers are made of this release. Those that exist stay, and so does their data."""
         self.project, self.storage = release.project, release.storage
 
-    def reset(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False) -> None:
-        """Remove the containers and make new data. From now on, some services have other ``commands``."""
-        self._make_anew(commands, keeps_backup=keeps_backup)
-        self.reset_wall_s = timekeeping.wall_s()
+    def reset(
+        self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool = False, template: Template | None = None
+    ) -> None:
+        """Remove the containers, and make new data or clone a template's. From now on, some services have other
+        ``commands``."""
+        self._make_anew(commands, template, keeps_backup=keeps_backup)
+        self.reset_wall_s = timekeeping.wall_s() if template is None else template.reset_wall_s
 
     @abstractmethod
-    def _make_anew(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool) -> None: ...
+    def _make_anew(
+        self, commands: Mapping[str, Sequence[str]], template: Template | None, *, keeps_backup: bool
+    ) -> None: ...
+
+    @abstractmethod
+    def keep_template(self) -> Template:
+        """Keep all data, once the containers with volumes have stopped. It lasts as long as this copy."""
 
     @abstractmethod
     def up(self, services: Sequence[str]) -> None:
@@ -101,8 +120,8 @@ class Sandbox(ABC):
         """Start a container that has stopped."""
 
     def stop_containers(self, containers: Collection[Container]) -> set[str]:
-        """Stop containers as Docker does. Returns the services that had to be killed."""
-        running = [container for container in containers if container.is_running]
+        """Stop containers and their sidecars as Docker does. Returns the services that had to be killed."""
+        running = [container for container in self.with_sidecars(containers) if container.is_running]
         killed = {container.service for container in self._stop_or_kill(running)}
         for name in {container.service for container in running}:
             self.stops[name] = self.stops.get(name, False) or name in killed
@@ -113,7 +132,14 @@ class Sandbox(ABC):
         """Stop running containers at once. Returns those that had to be killed."""
 
     @abstractmethod
-    def remove_containers(self, containers: Collection[Container]) -> None: ...
+    def remove_containers(self, containers: Collection[Container]) -> None:
+        """Remove containers and their sidecars."""
+
+    def with_sidecars(self, containers: Collection[Container]) -> list[Container]:
+        """Some containers, and those whose network would end with theirs."""
+        services = {container.service for container in containers}
+        sidecars = set(self.project.sidecars_of(services)) - services
+        return [*containers, *self.containers_of(sidecars)] if sidecars else list(containers)
 
     # Containers and their health.
 
@@ -122,8 +148,11 @@ class Sandbox(ABC):
         """The containers of each service that has any."""
 
     def running(self) -> dict[str, list[Container]]:
-        """The containers of each service whose first one runs."""
-        return {name: found for name, found in self.containers().items() if found[0].is_running}
+        """The containers of each service whose first one runs. Sidecars count as parts of their services."""
+        sidecars = self.project.sidecars()
+        return {
+            name: found for name, found in self.containers().items() if found[0].is_running and name not in sidecars
+        }
 
     def containers_of(self, services: Collection[str]) -> list[Container]:
         return [container for container in each_container(self.containers()) if container.service in services]

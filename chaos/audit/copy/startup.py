@@ -5,18 +5,21 @@ Compose could do that only at the pace of the project's own health checks, which
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Mapping
 from functools import partial
 
 from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
+from chaos.audit.copy import labels
 from chaos.audit.copy.container import EXITED, RESTARTING, Container, each_container
 from chaos.audit.copy.project import dependencies
-from chaos.audit.copy.sandbox import START_S, PreStartFailed, Sandbox
+from chaos.audit.copy.sandbox import PreStartFailed, Sandbox
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Layout
 from chaos.systems.troubles import Cause, Trouble
 from loadgen.clients import SHIPPED
+from reports.phrases import span
 from reports.rundir.clock import boot_s
 
 PATIENCE_S = 60.0
@@ -28,6 +31,7 @@ COMPLETED = "service_completed_successfully"
 RECOVERY_S = 45.0
 START_MARGIN = 1.5
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
+PREPARE_IT = f"If a command must first make its schema, give it the label {labels.FIRST_START}=COMMAND."
 
 
 def usual_recovery_s(start_s: float) -> float:
@@ -47,11 +51,28 @@ class DoesNotStart(Deviation):
 class Startup:
     """Starts a private copy, or some of its ``services``, once, and waits until they are ready.
 
-    ``known`` says on which ports an earlier start has listened.
+    ``known`` says on which ports an earlier start has listened. With ``is_first``, the volumes are empty, so the
+    commands for a first start are run.
     """
 
-    def __init__(self, sandbox: Sandbox, known: Layout | None = None, services: Collection[str] | None = None) -> None:
-        self._services = [name for name in sandbox.project.services if services is None or name in services]
+    stable_s = STABLE_S
+    """How long all must stay ready. A service may crash a moment after it has started."""
+    patience_s = math.inf
+    """How long a service may take, if that is less than its own timeout."""
+
+    def __init__(
+        self,
+        sandbox: Sandbox,
+        known: Layout | None = None,
+        services: Collection[str] | None = None,
+        *,
+        is_first: bool = False,
+    ) -> None:
+        project = sandbox.project
+        wanted = project.services if services is None else {*services, *project.sidecars_of(services)}
+        self._services = [name for name in project.services if name in wanted]
+        self._unprepared = [name for name in self._services if is_first and labels.first_start_command(project, name)]
+        """Those whose command for a first start has not run yet."""
         self.waves: list[list[str]] = []
         """The services that were started together."""
         self.took_s = 0.0
@@ -72,9 +93,10 @@ class Startup:
         Raises :class:`Deviation`.
         """
         unready_at = boot_s()
-        while boot_s() < unready_at + STABLE_S:
+        while True:
             containers = {name: found for name, found in self._sandbox.containers().items() if name in self._up_at}
             unready = self._unready(containers)
+            self._prepare(containers, unready)
             waiting = [name for name in self._services if name not in self._up_at]
             if startable := [name for name in waiting if self._may_start(name, containers, unready)]:
                 wave = self._start_some(startable)
@@ -82,9 +104,26 @@ class Startup:
                 self._up_at |= dict.fromkeys(wave, boot_s())
             if waiting or unready:
                 unready_at = boot_s()
+            elif boot_s() >= unready_at + self.stable_s:
+                break
             self._sandbox.sleep(POLL_S)
         self.took_s = unready_at - min(self._up_at.values(), default=unready_at)
         self._sandbox.count_requests()
+
+    def _prepare(self, containers: Mapping[str, list[Container]], unready: set[str]) -> None:
+        """Run the commands for a first start of the services whose dependencies are ready."""
+        project = self._sandbox.project
+        for name in list(self._unprepared):
+            needed = dependencies(project.services[name]).keys() & self._services
+            if needed & unready or not self._has_dependencies(name, containers, unready):
+                continue
+            self._sandbox.say(f"running the command for the first start of {name}")
+            command = labels.first_start_command(project, name)
+            has_succeeded, output = self._sandbox.run_shell(name, command, None, self._timeout_s(name))
+            if not has_succeeded:
+                why = f"its command in the label {labels.FIRST_START} has failed"
+                raise DoesNotStart(name, Trouble(Cause.NOT_RUNNING, why), f"{output}\n{ISOLATED}".lstrip())
+            self._unprepared.remove(name)
 
     def _start_some(self, startable: list[str]) -> list[str]:
         """Start a wave, and return it. Services with ``pre_start`` go last and alone: a hook may wait for others."""
@@ -99,6 +138,18 @@ class Startup:
         return wave
 
     def _may_start(self, name: str, containers: Mapping[str, list[Container]], unready: set[str]) -> bool:
+        # Any service may need what a command for a first start makes, so only those that it needs go before it.
+        if name in self._unprepared or (self._unprepared and name not in self._needed_by(self._unprepared)):
+            return False
+        return self._has_dependencies(name, containers, unready)
+
+    def _needed_by(self, services: Collection[str]) -> set[str]:
+        """What some services depend on, directly or not."""
+        written = self._sandbox.project.services
+        direct = {other for name in services for other in dependencies(written[name]) if other in written}
+        return direct | self._needed_by(direct) if direct else set()
+
+    def _has_dependencies(self, name: str, containers: Mapping[str, list[Container]], unready: set[str]) -> bool:
         for other, condition in dependencies(self._sandbox.project.services[name]).items():
             if other not in self._services:
                 continue  # it is left out
@@ -151,20 +202,24 @@ class Startup:
             starts.append(boot_s())
             self._sandbox.start(container)
 
-    def _give_up_if_late(self, name: str, trouble: str) -> None:
-        if boot_s() > self._up_at[name] + START_S:
-            raise self._failure(name, trouble)
+    def _timeout_s(self, name: str) -> float:
+        return min(self.patience_s, labels.start_timeout_s(self._sandbox.project, name))
 
-    def _failure(self, name: str, trouble: str) -> DoesNotStart:
+    def _give_up_if_late(self, name: str, trouble: str) -> None:
+        if boot_s() > self._up_at[name] + (timeout_s := self._timeout_s(name)):
+            advice = f"If it needs more than {span(timeout_s)}, give it a label such as {labels.START_TIMEOUT}=20m."
+            raise self._failure(name, trouble, advice)
+
+    def _failure(self, name: str, trouble: str, advice: str = PREPARE_IT) -> DoesNotStart:
         trouble, log = self._last_exit.get(name) or (trouble, self._sandbox.log_tail(name))
-        hint = f"{log}\n{ISOLATED}\nTo go without it: --skip {name}"
+        hint = f"{log}\n{ISOLATED}\n{advice}\nTo go without it: --skip {name}"
         cause = Cause.NOT_RUNNING if name in self._last_exit else Cause.CHECK_FAILS
         return DoesNotStart(name, Trouble(cause, trouble), hint.lstrip())
 
     def _awaits_port(self, name: str, container: Container) -> bool:
         """Whether a running container does not listen as expected, but still may."""
         waited_s = boot_s() - self._up_at[name]
-        if not container.is_running or waited_s > START_S:
+        if not container.is_running or waited_s > self._timeout_s(name) or name in self._sandbox.project.sidecars():
             return False
         ports = self._sandbox.listening(container)
         kind = self._sandbox.kind_by_image(name)

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
-from chaos.audit.copy.project import Project, Service, replicas
+from chaos.audit.copy.project import Project, Service, is_time_zone, replicas
 from chaos.audit.model.stores import kind_by_image
 
 Mount = dict[str, Any]
@@ -150,6 +150,8 @@ class Storage:
         source = mount["source"]
         if mount["type"] == "tmpfs":
             return kept
+        if is_time_zone(mount):
+            return kept | {"source": source}
         if self._gets_disk(mount):
             return kept | self._on_disk(service, number, mount)
         if mount["type"] == "bind":

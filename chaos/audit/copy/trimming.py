@@ -61,7 +61,12 @@ def trimmed(project: Project) -> tuple[Project, list[LeftOut]]:
             left_out.append(LeftOut(name, [setting.text for setting in unsafe[name]], is_whole=True))
     for name in project.services.keys() - needed:
         _hand_over_build(policy.without(project.services[name], unsafe[name]), services)
-    return replace(project, document={**project.document, "services": services}), left_out
+    rest = replace(project, document={**project.document, "services": services})
+    if rest.sidecars().keys() == project.sidecars().keys() & needed:
+        return rest, left_out
+    # Some service has lost the one whose network it shares.
+    rest, more = trimmed(rest)
+    return rest, left_out + more
 
 
 def _parts_left_out(name: str, unsafe: Collection[policy.Unsafe]) -> Iterator[LeftOut]:

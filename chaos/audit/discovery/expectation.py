@@ -18,7 +18,7 @@ def expected(project: Project, traffic: Traffic) -> Layout:
     jobs = project.jobs()
     services = {}
     for name, written in project.services.items():
-        if name in jobs:
+        if name in jobs or name in project.sidecars():
             continue
         store = _store(written.get("image", ""))
         volumes = () if store else _volumes(project, name)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -10,9 +10,8 @@ from statistics import mode
 
 from blackstart._shared import timekeeping
 from blackstart.errors import Deviation
-from chaos.audit.controls import coverage, scope
-from chaos.audit.controls.baseline import FlawWithoutFault, refuse_flaws, try_restart
-from chaos.audit.controls.planting import plant_losses
+from chaos.audit.controls import scope
+from chaos.audit.controls.baseline import FlawWithoutFault, refuse_flaws
 from chaos.audit.copy.container import Container, each_container
 from chaos.audit.copy.project import declared_links
 from chaos.audit.copy.startup import declared_ports, protocols
@@ -37,11 +36,10 @@ from chaos.audit.planning import gaps
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
-from chaos.systems.troubles import LoadFails
 from loadgen import urls
 from loadgen.clients.base import Usage
-from reports.audit.result import Control
 from reports.harm.baseline import SUFFERERS_MIN, Request, Tally, are_stray
+from reports.rundir.clock import boot_s
 
 LONGER_BASELINE_S = 30.0
 LAST_LINES = 8
@@ -50,14 +48,13 @@ EPHEMERAL_PORTS = 32768
 """The first of the ports that change with every start."""
 
 
-class BaselineFails(LoadFails):
+class BaselineFails(Deviation):
     """Raised if an audit's private copy does not work even without a fault. ``run`` is the game day that shows it."""
 
     def __init__(self, why: str, log: str, baseline: Observation) -> None:
-        errors = errors_of(list(chain.from_iterable(baseline.requests.values())))
-        request_error = mode(errors) if errors else baseline.journey_error
-        super().__init__(f"the copy does not work even without a fault: {why}", request_error, hint=log or None)
+        super().__init__(f"the copy does not work even without a fault: {why}", hint=log or None)
         self.run = baseline.run
+        self.was_host_busy = baseline.host.was_busy
 
 
 class Discovery:
@@ -69,23 +66,25 @@ class Discovery:
     def __init__(self, runner: Runner) -> None:
         self.gaps: list[Gap] = []
         self.baseline = Observation()
-        self.controls: list[Control] = []
-        self.gaps_of_controls: list[Gap] = []
-        """They are among ``gaps``, too."""
+        self.baseline_s = 0.0
+        """How long its game day took."""
         self._runner = runner
         self._sandbox = runner.sandbox
         self._unasked: set[str] = set()
         """The URLs that the user has not named."""
 
-    def run(self, wanted: Traffic) -> None:
-        """Raises :class:`Deviation` if the copy does not work."""
+    def run(self, wanted: Traffic, load_found: Callable[[Traffic], None] = lambda traffic: None) -> None:
+        """Raises :class:`Deviation` if the copy does not work. ``load_found`` is told before the baseline."""
         self._sandbox.say("starting the copy")
+        self._runner.times.begin("first start")
         startup = self._runner.start()
+        self._runner.times.begin("discovery")
         for _ in self._sandbox.project.services:  # a job, such as a migration, shows that it is one only by ending
             self._sandbox.say("looking at ports, data stores and connections")
             self.gaps.clear()
             self._runner.layout = Layout(self._services(wanted), wanted)
             self._find_load()
+            load_found(self._runner.layout.traffic)
             loaded_wall_s = timekeeping.wall_s()
             self._play_baseline()
             if self._sandbox.running().keys() == self._runner.layout.services.keys():
@@ -94,20 +93,8 @@ class Discovery:
         self._learn_from_baseline()
         self._look_at_data(changed_data(self._sandbox, loaded_wall_s))
         self._look_at_monitoring()
-        self.play_controls()
-
-    def play_controls(self) -> None:
-        """The last step of :meth:`run`: see whether the journeys, if any, would notice a loss."""
-        layout, monitoring = self._runner.layout, self._sandbox.servers
-        layout.callers_and_caches = scope.callers_and_caches(layout, declared_links(self._sandbox.project), monitoring)
-        if not layout.traffic.journeys:
-            return
-        of_the_restart = try_restart(self._runner)
-        self.controls = plant_losses(self._runner, scope.volume_groups(layout, monitoring))
-        layout.journeys_data = {place for control in self.controls if control.noticed_by for place in control.volumes}
-        others, of_volumes = coverage.replace_gaps(self.gaps, self.controls, layout)
-        self.gaps_of_controls = of_the_restart + of_volumes
-        self.gaps = others + self.gaps_of_controls
+        layout, declared = self._runner.layout, declared_links(self._sandbox.project)
+        layout.callers_and_caches = scope.callers_and_caches(layout, declared, self._sandbox.servers)
 
     def identify(self) -> None:
         """Only start the copy and find its services, with the logins of its stores. Raises :class:`Deviation`."""
@@ -120,7 +107,9 @@ class Discovery:
     def _services(self, wanted: Traffic) -> dict[str, Service]:
         """Those that keep running."""
         services = {name: self._service(name, containers) for name, containers in self._sandbox.running().items()}
-        for name in sorted(self._sandbox.project.services.keys() - services.keys()):
+        sidecars = self._sandbox.project.sidecars()
+        self.gaps += [gaps.of_sidecar(name, owner) for name, owner in sidecars.items()]
+        for name in sorted(self._sandbox.project.services.keys() - services.keys() - sidecars.keys()):
             last_lines = self._sandbox.output(name, LAST_LINES) if name in self._sandbox.containers() else ""
             self.gaps.append(gaps.of_exited(name, last_lines, publishes=name in wanted.services()))
         if not services:
@@ -136,7 +125,8 @@ class Discovery:
         elif kind:
             self.gaps.append(Gap(f"writes:{name}", f"{name} has a data store's image, but does not listen"))
         software = software_in(self._sandbox.project.services[name].get("image", ""), container)
-        return Service(len(containers), bool(container.health_check), port, store, software=software)
+        sidecars = tuple(self._sandbox.project.sidecars_of([name]))
+        return Service(len(containers), bool(container.health_check), port, store, software=software, sidecars=sidecars)
 
     def _kind_and_port(self, name: str, container: Container) -> tuple[str, int]:
         """The kind of store in a container, if any, and its main port; 0 if it does not listen."""
@@ -184,7 +174,8 @@ class Discovery:
         layout = self._runner.layout
         if not layout.traffic.journeys:
             return 0.0
-        layout.write_links, round_s = trials.use(reach)
+        use = trials.use(reach)
+        layout.write_links, layout.round_trips, round_s = use.links, use.round_trips, use.took_s
         layout.write_rate = choosing.write_rate(round_s)
         for path in layout.traffic.signed_in:
             round_s += trials.use_of_page(reach, next(iter(layout.traffic.journeys)), path).took_s
@@ -218,7 +209,9 @@ class Discovery:
         """A route of the audit's own choice may fail under load, as at a rate limit. The load then goes without it."""
         layout = self._runner.layout
         self._sandbox.say("watching the copy without a fault")
+        began_s = boot_s()
         self.baseline = self._runner.play(BASELINE, 1.0)
+        self.baseline_s = boot_s() - began_s
         routes = urls.routes_of(list(layout.traffic.urls))
         failing = {url for route, url in routes.items() if errors_of(self.baseline.requests.get(route, ()))}
         if not failing & self._unasked:

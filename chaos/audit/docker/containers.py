@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import signal
@@ -17,13 +18,17 @@ from typing import Any
 import docker.errors
 
 from chaos.audit.copy.container import Container, Mount
+from chaos.audit.copy.project import Project
+from chaos.machines import state_dir
+from chaos.machines.docker import engine
 from chaos.machines.docker.containers import networks_of
 from chaos.machines.docker.health import command_of
-from chaos.machines.docker.sharing import SERVICE, Inspected, overlapping
+from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected, overlapping
 from chaos.machines.errors import RuntimeFailed
 
 KILLED = 128 + signal.SIGKILL
 PERIOD_US = 100_000
+DIRECTORY = f"{PROJECT}.working_dir"
 
 
 @contextmanager
@@ -61,6 +66,20 @@ def _mounts_of(inspected: Inspected) -> Iterator[Mount]:
     for mount in sorted(inspected["Mounts"], key=itemgetter("Destination")):
         path = mount["Destination"]
         yield Mount(path, mount["RW"], mount["Type"] == "tmpfs", overlapping(inspected, path))
+
+
+def is_running(project: Project) -> bool:
+    """Whether the engine runs the project itself, under its usual name or from its directory."""
+    if engine.missing() is not None:
+        return False
+    with engine.client() as api:
+        running = [container["Labels"] or {} for container in api.containers(filters={"label": PROJECT})]
+    for labels in running:
+        is_a_copy = state_dir.is_id(labels[PROJECT])
+        is_from_there = os.path.realpath(labels.get(DIRECTORY, "/")) == os.path.realpath(project.directory)
+        if labels[PROJECT] == project.name or (is_from_there and not is_a_copy):
+            return True
+    return False
 
 
 def root_of(container: Container) -> str:

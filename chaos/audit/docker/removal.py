@@ -35,6 +35,8 @@ from chaos.systems.locks import records
 
 BACKUP = "backup"
 """Within a copy's directory, the one that outlasts the loss of all its data."""
+TEMPLATE = "template"
+"""The one with the data from which clones are made."""
 MARK_VARIABLE = "BLACKSTART_AUDIT"
 """Holds the copy's id in the environment of every Compose process that works on it."""
 
@@ -118,8 +120,9 @@ def remove(copy_id: str) -> None:
                         engine.remove(api.remove_network, network["Id"])
                 with _noting(failures):
                     host.call("nft", text=firewall.remove(copy_id, link_family(host)))
-                with _noting(failures):
-                    host.call("remove_tree", path=str(directory / BACKUP))
+                for kept in (BACKUP, TEMPLATE):
+                    with _noting(failures):
+                        host.call("remove_tree", path=str(directory / kept))
             _remove_boot_mark(host, Path(boot_mark(copy_id)))
         with _noting(failures):
             for image in api.images(quiet=True, filters={"label": f"{IMAGE_LABEL}={copy_id}"}):

@@ -8,7 +8,6 @@ import math
 import os
 import secrets
 import subprocess
-import time
 from base64 import b64decode
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
@@ -21,16 +20,16 @@ from typing import Any, NamedTuple
 
 import docker.errors
 
-from blackstart._shared.documents.units import format_size
 from blackstart.errors import Deviation, InputError, PlatformError
-from chaos.audit.copy import paging, policy
+from chaos.audit.copy import labels, paging, policy
 from chaos.audit.copy.container import Container, Socket, StoredFile, each_container
 from chaos.audit.copy.document import PRE_START, Copy, boot_mark
 from chaos.audit.copy.project import Project, compose_command, is_compose_1
-from chaos.audit.copy.release import Release, bind_sources
-from chaos.audit.copy.sandbox import CHANGE_IT, LOG_LINES, START_S, PreStartFailed, Sandbox
+from chaos.audit.copy.release import Release
+from chaos.audit.copy.sandbox import CHANGE_IT, LOG_LINES, PreStartFailed, Sandbox, Template
 from chaos.audit.docker import containers as single
 from chaos.audit.docker import firewall, removal, sockets
+from chaos.audit.docker.bind_mounts import FILES_MAX, check_mounts
 from chaos.audit.docker.containers import container_of, engine_errors, root_of
 from chaos.audit.model.stores import client_of
 from chaos.engine.stop import StopRequest
@@ -45,18 +44,16 @@ from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
 from chaos.machines.errors import RuntimeFailed, tail
 from chaos.machines.link_family import PASS_THEM, UNSEEN, link_family, sees_links
+from chaos.machines.weight.parents import parent_of_system
 from chaos.systems.access import REAL
 from chaos.systems.troubles import Trouble, trouble_in
 from loadgen.journey.transport import SOCKETS
 from reports.phrases import listed
 
 DISK_BYTES = 4 << 30
-COPIED_BYTES_MAX = 2 << 30
-FILES_MAX = 500_000
 COPY_S = 1800.0
 SAVED = ".saved.img"
 """The suffix of a disk's earlier state, which is removed with the other images."""
-PROGRESS_S = 20.0
 COMPOSE_LOG = "compose.log"
 NOBODY = "192.0.2.0/24"
 """A network that is reserved for documentation."""
@@ -91,15 +88,18 @@ def private_copy(
     stop: StopRequest,
     *,
     has_backup: bool = False,
+    images_of: str = "",
 ) -> Iterator[DockerSandbox]:
     """A copy with its images and its firewall, ready to be started. It is removed after the block.
 
-    ``stop`` ends whatever waits for the copy, from any thread.
+    ``stop`` ends whatever waits for the copy, from any thread. ``images_of`` is the id of a copy that has built the
+    images already.
     """
     refuse_unsafe(project)
     if why := engine.missing_for_containers():
         raise InputError(f"a private copy cannot run here: {why}")
-    copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed, for_compose_1=is_compose_1())
+    copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed, for_compose_1=is_compose_1(), images_of=images_of)
+    copy = replace(copy, cgroup_parent=parent_of_system())
     say(f"making the private copy {copy.id} of {project.name}")
     with (
         removal.removed_afterwards(copy.id) as directory,
@@ -137,7 +137,7 @@ class DockerSandbox(Sandbox):
         self._inspected: dict[str, Inspected] = {}
         """What the engine has last said of each container."""
         self.directory = directory
-        self._check_mounts()
+        check_mounts(self.project, host)
         self._family = link_family(host)
         self._raise_firewall()
         images = self._images()
@@ -154,7 +154,7 @@ class DockerSandbox(Sandbox):
         copy = replace(self._copy, project=project, release="older-", known_networks=self._copy.network_names())
         self.project, self._copy = project, copy
         try:
-            self._check_mounts()
+            check_mounts(project, self.host)
             self.older = Release.of(copy, self._images(), self.directory / "files", self.newer.storage)
         finally:
             self.use(self.newer)
@@ -185,30 +185,11 @@ class DockerSandbox(Sandbox):
                 )
         return servers
 
-    def _check_mounts(self) -> None:
-        """Refuse bind mounts that lead to the host, or that are too large to copy."""
-        copied_bytes: dict[str, int] = {}
-        for name in self.project.services:
-            for source, writable in bind_sources(self.project, name):
-                tree = self.host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX)
-                if writable:
-                    copied_bytes[source] = tree["bytes"]
-                # A copy leaves out the special files in a directory; a read-only mount would show them.
-                if tree["special"] == "." or (tree["special"] and not writable):
-                    why = f"{Path(source, tree['special'])} is a socket, pipe, device or mount of the host"
-                elif tree["files"] > FILES_MAX:
-                    why = f"it has more than {FILES_MAX:,} files"
-                elif sum(copied_bytes.values()) > COPIED_BYTES_MAX:
-                    why = f"writable bind mounts are copied, and together may hold {format_size(COPIED_BYTES_MAX)}"
-                else:
-                    continue
-                raise InputError(f"{name} cannot mount {source}: {why}", hint=f"Use --skip {name}. {CHANGE_IT}")
-
     def _images(self) -> dict[str, Inspected]:
         """Build the project's images under new tags, and pull those that are missing."""
         document = self._copy.for_images()
         for name, service in self.project.services.items():
-            if "build" not in service:
+            if "build" not in service or self._copy.images_of:
                 continue
             self.say(f"building {name}")
             if why := self._compose(document, "build", "--force-rm", name):
@@ -241,7 +222,7 @@ class DockerSandbox(Sandbox):
             subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=env) as process,
         ):
             try:
-                code = self._await_exit(process, words[0], timeout_s)
+                code = self._await_exit(process, timeout_s)
             finally:
                 process.kill()
         if code is None:
@@ -254,18 +235,16 @@ class DockerSandbox(Sandbox):
         """The end of what Compose has printed last."""
         return self.project.redact(tail(self.directory / COMPOSE_LOG, 8))
 
-    def _await_exit(self, process: subprocess.Popen[bytes], command: str, timeout_s: float) -> int | None:
-        """Wait for Compose, and say now and then that it runs. Returns its exit code; None if it takes too long."""
-        began = time.monotonic()
-        said_s = 0.0
-        while (code := process.poll()) is None and (took_s := time.monotonic() - began) < timeout_s:
-            if took_s > said_s + PROGRESS_S:
-                said_s = took_s
-                self.say(f"'compose {command}' has run for {took_s:.0f} s")
-            self.sleep(0.05)
-        return code
+    def _await_exit(self, process: subprocess.Popen[bytes], timeout_s: float) -> int | None:
+        """Returns the exit code of Compose; None if it takes too long."""
+        for _ in self.attempts(timeout_s, 0.05):
+            if process.poll() is not None:
+                break
+        return process.poll()
 
-    def _make_anew(self, commands: Mapping[str, Sequence[str]], *, keeps_backup: bool) -> None:
+    def _make_anew(
+        self, commands: Mapping[str, Sequence[str]], template: Template | None, *, keeps_backup: bool
+    ) -> None:
         removal.clear(self.api, self.host, self.id)
         self._commands = commands
         self._disks.clear()
@@ -277,7 +256,35 @@ class DockerSandbox(Sandbox):
             self.host.call("remove_tree", path=self._copy.backup)
             os.mkdir(self._copy.backup)
             os.chmod(self._copy.backup, 0o1777)  # each service may have another user
+        if template is not None:
+            self._clone(template)
         self._provide_data()
+
+    def keep_template(self) -> Template:
+        directory = self.directory / removal.TEMPLATE
+        self.host.call("remove_tree", path=str(directory))
+        directory.mkdir()
+        disks = {volume: str(directory / Path(disk.image).name) for volume, disk in self._disks.items()}
+        for volume, (image, device) in self._disks.items():
+            self.host.call("copy_image", source=image, target=disks[volume], device=device, timeout_s=COPY_S)
+        files = {source: str(directory / self.storage.copies[source].name) for source in self._copied}
+        for source, kept in files.items():
+            self.host.call("copy_tree", source=str(self.storage.copies[source]), target=kept, timeout_s=COPY_S)
+        return Template(disks, files, self.reset_wall_s)
+
+    def _clone(self, template: Template) -> None:
+        for source, kept in template.files.items():
+            self.host.call(
+                "copy_tree", source=for_agent(kept), target=str(self.storage.copies[source]), timeout_s=COPY_S
+            )
+            self._copied.add(source)
+        for volume, kept in template.disks.items():
+            image = self._new_image()
+            device = self.host.call("clone_volume", source=for_agent(kept), image=image, timeout_s=COPY_S)
+            self.use_disk(volume, Disk(image, device))
+
+    def _new_image(self) -> str:
+        return str(self.directory / "disks" / f"{next(self._disk_numbers)}.img")
 
     def _provide_data(self) -> None:
         """Make the copies and disks that the present release needs, and that do not exist yet."""
@@ -294,15 +301,15 @@ class DockerSandbox(Sandbox):
 
     def new_disk(self, volume: str) -> Disk:
         """A disk with what the volume holds at first."""
-        image = str(self.directory / "disks" / f"{next(self._disk_numbers)}.img")
-        source = self.storage.disks[volume]
+        image, source = self._new_image(), self.storage.disks[volume]
         options = {"image": image, "size": DISK_BYTES, "source": for_agent(source), **self._copying(source)}
         return Disk(image, self.host.call("make_volume", **options))
 
     def _copying(self, source: str) -> dict[str, Any]:
         """The arguments with which the agent copies a bind mount."""
         # A project may mount the user's home, and with it these very copies.
-        leave_out = for_agent(str(state_dir.home()))
+        emptied = [str(state_dir.home()), *labels.emptied_directories(self.newer.project)]
+        leave_out = list(map(for_agent, emptied))
         return {"leave_out": leave_out, "only": self.storage.remains.get(source), "timeout_s": COPY_S}
 
     def use_disk(self, volume: str, disk: Disk) -> None:
@@ -383,19 +390,21 @@ class DockerSandbox(Sandbox):
         for hook in self.project.services[name].get("pre_start") or ():
             if name not in self.containers():
                 self._up(document, [name], "--no-start")
+            timeout_s = labels.start_timeout_s(self.project, name)
             with_hook = self._copy.for_pre_start(document, name, hook, self.containers()[name][0].id)
-            if why := self._compose(with_hook, "run", "--rm", "--no-deps", "-T", PRE_START, timeout_s=START_S):
+            if why := self._compose(with_hook, "run", "--rm", "--no-deps", "-T", PRE_START, timeout_s=timeout_s):
                 raise PreStartFailed("its pre_start hook has failed", hint=why)
 
     def _stop_with_hooks(self, services: Sequence[str]) -> None:
         """Stop those of the services that have ``pre_stop`` hooks, which only Compose runs."""
         hooked = [name for name in services if self.project.services[name].get("pre_stop")]
-        if hooked and (why := self._compose(self._document(), "stop", *hooked, timeout_s=START_S)):
+        if hooked and (why := self._compose(self._document(), "stop", *hooked, timeout_s=labels.START_S)):
             raise Deviation(f"a pre_stop hook of {listed(hooked)} has failed: {why.splitlines()[-1]}")
 
     def _up(self, document: Mapping[str, Any], services: Sequence[str], *flags: str) -> None:
         words = ["up", "--no-build", "--no-deps", "--no-recreate", *flags, *services]
-        if why := self._compose(document, *words, timeout_s=START_S):
+        timeout_s = max(labels.start_timeout_s(self.project, name) for name in services)
+        if why := self._compose(document, *words, timeout_s=timeout_s):
             raise Deviation(f"{listed(services)} did not start in the private copy", hint=why)
 
     def down(self, waves: Sequence[Sequence[str]]) -> None:
@@ -418,7 +427,7 @@ class DockerSandbox(Sandbox):
         return list(itertools.compress(containers, kills))
 
     def remove_containers(self, containers: Collection[Container]) -> None:
-        for container in containers:
+        for container in self.with_sidecars(containers):
             engine.remove(self.api.remove_container, container.id, force=True, v=True)
 
     def _check_boot_mark(self) -> None:
@@ -443,8 +452,8 @@ class DockerSandbox(Sandbox):
         return by_service
 
     def has_containers(self, service: str) -> bool:
-        labels = [f"{PROJECT}={self.id}", f"{SERVICE}={service}", f"{ONE_OFF}=False"]
-        return bool(self.api.containers(all=True, quiet=True, filters={"label": labels}))
+        wanted = [f"{PROJECT}={self.id}", f"{SERVICE}={service}", f"{ONE_OFF}=False"]
+        return bool(self.api.containers(all=True, quiet=True, filters={"label": wanted}))
 
     def _health_of(self, container: Container) -> Trouble | None:
         pause_s = client_of(self.kind_by_image(container.service)).recheck_s
@@ -522,9 +531,13 @@ class DockerSandbox(Sandbox):
             seconds[name] = max(seconds[name], statistics["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9)
         return seconds
 
-    def _statistics(self) -> Iterator[tuple[str, dict[str, Any]]]:
-        for container in each_container(self.running()):
-            yield container.service, self.api.stats(container.id, stream=False, one_shot=True)
+    def _statistics(self) -> list[tuple[str, dict[str, Any]]]:
+        """The engine takes up to a second for each container."""
+
+        def of(container: Container) -> tuple[str, dict[str, Any]]:
+            return container.service, self.api.stats(container.id, stream=False, one_shot=True)
+
+        return engine.at_once(of, each_container(self.running()))
 
     def limit_processor(self, container: Container, share: float) -> None:
         single.limit_processor(self.api, container.id, share)

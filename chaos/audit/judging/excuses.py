@@ -18,6 +18,7 @@ from chaos.audit.judging.suspects import FACTS, OF_DATA, TIMED, Suspect
 from chaos.audit.model.layout import Store
 from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.effects import LIMITS
+from chaos.systems.troubles import Cause
 from reports.harm.baseline import Tally
 from reports.harm.course import State
 
@@ -152,7 +153,8 @@ def ruling_on_refusals(seen: Observation, errors: Sequence[str]) -> Ruling:
     """On the ``errors`` that decide a run. On a new copy, which has had no other load, the fault has caused them."""
     has_failed_check = seen.journey is not None and seen.journey.result == "failed"
     has_lost_data = has_failed_check or seen.stored.corrupt or seen.stored.vanished
-    if seen.is_first or seen.services.down or has_lost_data:
+    is_unused = seen.is_first and not seen.is_on_a_clone
+    if is_unused or seen.services.down or has_lost_data:
         return COUNTS
     are_refusals = bool(errors) and all(map(is_refusal, errors))
     # A journey that cannot even prove itself has sent no load.
@@ -169,7 +171,17 @@ def may_be_a_neighbours(suspects: Sequence[Suspect], seen: Observation) -> bool:
     kinds = {suspect.kind for suspect in suspects}
     if not kinds or seen.services.is_final or not kinds.isdisjoint(OF_DATA):
         return False
-    return seen.host.crowded or not kinds.isdisjoint(TIMED)
+    if not kinds.isdisjoint(TIMED):
+        return True
+    # Errors that are answered at once, and go on when there is room again, do not come from a lack of processors.
+    if all(suspect.symptom is not None and _is_prompt(suspect.symptom) for suspect in suspects):
+        return seen.host.crowded_at_the_end
+    return seen.host.crowded
+
+
+def _is_prompt(symptom: Symptom) -> bool:
+    has_ended = symptom.trouble is not None and symptom.trouble.cause is Cause.NOT_RUNNING
+    return has_ended or symptom.sign is Sign.FAILING
 
 
 def ruling_on_absence_when_alone(suspect: Suspect) -> Ruling:

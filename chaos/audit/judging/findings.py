@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 
+from msgspec import structs
+
 from chaos.audit.judging import excuses, explanations
 from chaos.audit.judging.analysis import Analysis
 from chaos.audit.judging.observation import Observation
@@ -26,8 +28,22 @@ class Findings:
         self._layout = layout
         self._files = files
 
-    def settle(self, plays: Sequence[Analysis]) -> tuple[Outcome, list[Finding]]:
-        """Add what the plays have shown. Returns their outcome, and the findings that are new."""
+    def report(self, plays: Sequence[Analysis]) -> list[Finding]:
+        """Add the findings that the plays have proved so far. Returns those that are new."""
+        experiment, new = plays[0].experiment, []
+        for record in records_of(plays):
+            if known := self.known(record.best.suspect, experiment):
+                if experiment.name not in known.experiments:
+                    known.experiments.append(experiment.name)
+            elif record.is_finding():
+                new.append(self._report(record))
+        return new
+
+    def settle(self, plays: Sequence[Analysis], advice: str = "") -> Outcome:
+        """After :meth:`report`, add the figures and gaps of an experiment that will not be played again.
+
+        ``advice`` is added to a gap that another play might have closed.
+        """
         experiment, records = plays[0].experiment, records_of(plays)
         proven = [record.best.play for record in records if record.is_finding()]
         usable = [play for play in plays if not play.trouble]
@@ -42,24 +58,20 @@ class Findings:
             for gap in play.untested:
                 self._result.leave_untested(gap)
         if doubt := open_doubt(plays):
-            self._result.leave_untested(doubt)
+            self._result.leave_untested(structs.replace(doubt, why=doubt.why + advice))
         else:
             outcome.excused += [excused for play in usable if play.doubt for excused in play.doubt.excused]
         if why := unchecked_writes(plays) or without_a_list(plays) or self.too_few_writes(plays):
-            gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}", blocks=True)
+            gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}{advice}", blocks=True)
             self._result.leave_untested(gap)
-        new = []
         for record in records:
-            if known := self.known(record.best.suspect, experiment):
-                if experiment.name not in known.experiments:
-                    known.experiments.append(experiment.name)
-            elif record.is_finding():
-                new.append(self._report(record))
-            elif clearance := record.clearance():
+            if self.known(record.best.suspect, experiment) or record.is_finding():
+                continue
+            if clearance := record.clearance():
                 outcome.excused.append(clearance)
             else:
                 self._result.untested.append(_still_open(record))
-        return outcome, new
+        return outcome
 
     def fails_with(self, kind: str, plays: Sequence[Analysis]) -> bool:
         """Whether the plays show such a flaw, so that more of them are pointless. One that the user accepts must not

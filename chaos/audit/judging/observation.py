@@ -11,7 +11,7 @@ from chaos.systems.troubles import Trouble
 from reports.audit.result import Writes
 from reports.harm.baseline import Request
 from reports.harm.recovery import Standing, standing_of
-from reports.pressure import HostPressure
+from reports.pressure import LINGERS_S, HostPressure
 from reports.rundir import CheckResult
 from reports.rundir.host import HostSample
 from reports.rundir.verdict import AlertReview
@@ -20,6 +20,8 @@ TAIL_S = 3.0
 """The last seconds of a run."""
 CROWDED_SHARE, CROWDED_SAMPLES = 0.9, 3
 """A machine is crowded if so much of its processor time is in use for so many seconds in a row."""
+CROWDED_WAIT = 0.5
+"""And the run must have waited for a core as long as half of the machine's time."""
 
 
 class Host(NamedTuple):
@@ -31,19 +33,28 @@ class Host(NamedTuple):
     """Whether they did so at any time after the fault."""
     crowded: bool = False
     """Whether the processors were all in use for a while, by whatever."""
+    was_busy: bool = False
+    """Whether the run waited for other processes at any time."""
+    crowded_at_the_end: bool = False
 
     @classmethod
     def of(cls, samples: Sequence[HostSample], healing_s: float, ended_s: float) -> Host:
         pressure = HostPressure(samples)
         busy_at_the_end = pressure.covers((ended_s - TAIL_S, ended_s))
-        return cls(busy_at_the_end, bool(pressure.describe(healing_s, ended_s)), was_crowded(samples))
+        busy_while_recovering = bool(pressure.describe(healing_s, ended_s))
+        crowded_at_the_end = was_crowded([sample for sample in samples if sample.end_s > ended_s - LINGERS_S])
+        return cls(
+            busy_at_the_end, busy_while_recovering, was_crowded(samples), bool(pressure.periods()), crowded_at_the_end
+        )
 
 
 def was_crowded(samples: Sequence[HostSample]) -> bool:
     in_a_row = 0
     for sample in samples:
         is_full = sample.own + sample.other + sample.steal + sample.unattributed >= CROWDED_SHARE
-        in_a_row = in_a_row + 1 if is_full else 0
+        # With its weight, a run need not wait for processors that others use.
+        has_waited = sample.waited is None or sample.waited >= CROWDED_WAIT
+        in_a_row = in_a_row + 1 if is_full and has_waited else 0
         if in_a_row == CROWDED_SAMPLES:
             return True
     return False
@@ -121,7 +132,10 @@ class Observation:
     """Whether Blackstart has failed to revert a fault, as when something holds a disk. The copy then has it still."""
     is_first: bool = False
     """Whether it was the first run on a new copy."""
+    is_on_a_clone: bool = False
+    """Such a copy has the data of discovery, and with them perhaps what that has used up of a quota."""
     injected_s: float = 0.0
+    """When the injection began, since a fault may do harm before it is wholly in place."""
     healing_s: float = 0.0
     ended_s: float = 0.0
     requests: dict[str, list[Request]] = field(default_factory=dict)

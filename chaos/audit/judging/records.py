@@ -20,7 +20,7 @@ from reports.phrases import counted
 REPLAYS_MAX = 2
 EXPOSED_WRITES_MIN = 40
 """With two replicas, each write is hit with a probability of 0.15, so all are missed with one of 0.85 ** 40: 0.15 %."""
-LONGER_FAULT_S = (60.0, 300.0)
+LONGER_FAULT_S = (20.0, 180.0)
 """How much longer responses are lost in a second play, at least and at most."""
 
 
@@ -129,26 +129,31 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
             shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
-            if plays[-1].experiment.lost_percent != LOST_PERCENT:
+            if plays[-1].experiment.lost_percent < LOST_PERCENT:
                 return f"too few writes of {journey} got as far as their commit, even when fewer responses were lost"
             return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
     return ""
 
 
-def aimed_at_commits(play: Analysis) -> Experiment:
-    """The second play of ``response-lost``, after one with too few writes.
+def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
+    """The second play of ``response-lost``, after one with too few writes; None if it could not have enough either.
 
     If a share p of the responses is lost, a write of n round trips reaches its commit with a probability of
-    (1 - p) ** (n - 1). So the first play gives n, and most commits lose their response with p = 1 / n.
+    (1 - p) ** (n - 1). So the first play shows n, which is ``round_trips`` at least, and most commits lose their
+    response with p = 1 / n.
     """
-    seen, (least_s, most_s) = play.seen, LONGER_FAULT_S
+    seen, experiment, (least_s, most_s) = play.seen, play.experiment, LONGER_FAULT_S
     attempted, stored = min(seen.exposures.values(), key=attrgetter("stored"), default=(0, 0))
     if not attempted:
-        return play.experiment._replace(longer_s=least_s)
-    stored_share = max(stored, 0.5) / attempted
-    round_trips = 1 + math.log(stored_share, 1 - LOST_PERCENT / 100)
-    percent = min(LOST_PERCENT, round(100 / round_trips))
-    stored_a_second = attempted / (seen.healing_s - seen.injected_s) * (1 - percent / 100) ** (round_trips - 1)
+        return experiment._replace(longer_s=least_s)
+    percent, stored_share = experiment.lost_percent, max(stored, 0.5) / attempted
+    if not experiment.at_commits:
+        round_trips = max(1 + math.log(stored_share, 1 - percent / 100), 0 if stored else round_trips)
+        percent = max(1, min(percent, round(100 / round_trips)))
+        stored_share = (1 - percent / 100) ** (round_trips - 1)
+    stored_a_second = stored_share * attempted / (seen.healing_s - seen.injected_s)
+    needed_s = EXPOSED_WRITES_MIN * LOST_PERCENT / percent / stored_a_second
+    if needed_s > most_s:
+        return None
     # Half as long again, since all this is estimated from few writes.
-    needed_s = 1.5 * EXPOSED_WRITES_MIN * LOST_PERCENT / percent / stored_a_second
-    return play.experiment._replace(longer_s=min(max(least_s, round(needed_s)), most_s), lost_percent=percent)
+    return experiment._replace(longer_s=min(max(least_s, round(1.5 * needed_s)), most_s), lost_percent=percent)

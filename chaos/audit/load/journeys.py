@@ -19,7 +19,6 @@ from chaos.audit.load.reach import Reach, Use
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic, role_of
 from chaos.audit.planning.gaps import Gap
-from chaos.systems.troubles import LoadFails
 from loadgen.journey import file
 from loadgen.journey.final_reads import Sightings
 from loadgen.journey.proof import PROOF_TIMEOUT_S, Doubled, Unproven
@@ -106,8 +105,7 @@ class Trials:
                     hint = "\n".join(f"setup: {failure}" for failure in trial.setup_failures)
                     if not hint and _lacks_an_account(why):
                         hint = EMPTY
-                    hint = self._sandbox.project.redact(hint)
-                    raise LoadFails(problem, why.request_error, hint=hint or None) from None
+                    raise Deviation(problem, hint=self._sandbox.project.redact(hint) or None) from None
                 gaps.append(Gap(f"journey:{name}", f"the generated {problem}", is_optional=True))
                 for path in traffic.generated[name]:
                     gaps.append(Gap(f"route:{path}", f"GET {path}: it has no example, and {name} does not work"))
@@ -150,7 +148,7 @@ class Trials:
                 with suppress(Failed):
                     trial.visitor.write(trial.terms)
 
-        return Use(reach.of(write_only, WRITES, AFTERWARDS_S).links, reach.of(self.write).took_s)
+        return reach.of(write_only, WRITES, AFTERWARDS_S)._replace(took_s=reach.of(self.write).took_s)
 
     def use_of_page(self, reach: Reach, source: str, path: str) -> Use:
         trial = next(trial for trial in self.journeys if trial.terms.source == source)

@@ -23,6 +23,8 @@ class Use(NamedTuple):
     links: set[Link]
     took_s: float
     """The median time of one request."""
+    round_trips: Mapping[Link, float] = {}
+    """How many packets with data one request sends over each link."""
 
 
 class Reach:
@@ -52,7 +54,8 @@ class Reach:
         counted = self._sandbox.requests() - before
         elapsed_s = boot_s() - began_s
         added = {link: packets - self.idle.get(link, 0.0) * elapsed_s for link, packets in counted.items()}
-        return Use(links_used(added, len(took_s), self._stores), median(took_s))
+        round_trips = {link: packets / len(took_s) for link, packets in added.items()}
+        return Use(links_used(added, len(took_s), self._stores), median(took_s), round_trips)
 
 
 def links_used(added: Mapping[Link, float], requests: int, stores: Collection[str]) -> set[Link]:

@@ -95,6 +95,8 @@ class Service:
     """The shapes of the alarming lines that it prints even without a fault."""
     software: str = ""
     """The proxy or framework that it runs, if that is recognised."""
+    sidecars: tuple[str, ...] = ()
+    """The services that share its network."""
 
     def disks(self) -> list[Volume]:
         """All its volumes whose power can be cut, the most important first."""
@@ -190,6 +192,8 @@ class Layout:
     """Without a fault."""
     write_links: set[Link] = field(default_factory=set)
     """The links that a journey's write uses."""
+    round_trips: Mapping[Link, float] = field(default_factory=dict)
+    """How many requests one write of each journey makes over a link, together."""
     idle: Mapping[Link, float] = field(default_factory=dict)
     """Packets with requests per second, without any load."""
     links_of_route: Mapping[str, set[Link]] = field(default_factory=dict)

@@ -113,6 +113,11 @@ def of_exited(name: str, last_lines: str = "", *, publishes: bool) -> Gap:
     return Gap(name, why, excuse=Excuse.FINISHED_JOB.of(why))
 
 
+def of_sidecar(name: str, owner: str) -> Gap:
+    why = f"{name} shares the network of {owner}, so it gets no faults of its own, and its calls count as {owner}'s"
+    return Gap(name, why, _on_process(name))
+
+
 def of_health(name: str) -> Gap:
     why = f"{name} has no health check and no port, so only its running is checked; give it a healthcheck"
     return Gap(f"health:{name}", why, _on_process(name))

@@ -13,7 +13,7 @@ from chaos.audit.model.stores import client_of
 from chaos.audit.planning import rehearsals as rehearsal_playbooks
 from chaos.audit.planning.effects import LIMITS, can_hang, is_cache_outage
 from chaos.audit.planning.rehearsals import REHEARSED
-from chaos.audit.planning.series import RECREATE, Experiment, tiers
+from chaos.audit.planning.series import LOST_PERCENT, RECREATE, Experiment, tiers
 from chaos.engine.records import written
 from chaos.systems.file import NO_DATA
 from loadgen.distributions import KEYS_MAX
@@ -101,6 +101,8 @@ def _node(name: str, layout: Layout) -> Document:
         node["recheck"] = client_of(service.store.kind if service.store else "").recheck_s
     elif service.port:
         node["health"] = {"tcp": service.port}
+    if service.sidecars:
+        node["sidecars"] = list(service.sidecars)
     disks = service.disks()
     if disks and not disks[0].sharers:
         node |= _on_disk(disks[0], service)
@@ -279,6 +281,8 @@ def _on_link(experiment: Experiment) -> Document:
         # A reset provokes a retry at once. Whether a caller has a timeout is the question of 'cut'.
         "response-lost": {"with": {"peers": caller, "percent": experiment.lost_percent, "how": "reset"}},
     }
+    if experiment.at_commits:
+        actions["response-lost"]["with"]["commits"] = True
     return actions[experiment.fault]
 
 
@@ -292,7 +296,8 @@ def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float
     elif experiment.fault == "disk-full":
         length_s = 2 * BRIEF_S
     elif experiment.fault == "response-lost":
-        length_s = math.ceil(EXPOSED_WRITES / _route_rate(layout)) + experiment.longer_s
+        writes = EXPOSED_WRITES * LOST_PERCENT / max(LOST_PERCENT, experiment.lost_percent)
+        length_s = math.ceil(writes / _route_rate(layout)) + experiment.longer_s
     else:
         length_s = BRIEF_S
     if layout.traffic.locustfile:

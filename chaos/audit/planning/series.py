@@ -40,6 +40,11 @@ UNREACHABLE = ("pause", "slow", "cut", "reset", "response-lost")
 """The faults under which a service keeps all that it has, and only does not answer as it should."""
 LOST_PERCENT = 30
 """Not all responses are lost, or no transaction would get as far as its commit."""
+LOST_COMMITS_PERCENT = 50
+ROUND_TRIPS_MAX = 4
+"""A write that takes more would seldom get as far as its commit."""
+WITH_COMMITS = ("postgres", "mysql")
+"""The stores whose commits ``response-lost`` can tell from their other responses."""
 
 
 class Experiment(NamedTuple):
@@ -65,6 +70,8 @@ class Experiment(NamedTuple):
     then has many of them, and a safe one only waits."""
     lost_percent: int = LOST_PERCENT
     """Of the responses, for ``response-lost``."""
+    at_commits: bool = False
+    """Whether only responses that confirm a commit are lost."""
     surge: SurgePlan | None = None
 
     @property
@@ -149,7 +156,14 @@ def _on_links(layout: Layout) -> Iterator[Experiment]:
         if rate >= 1:  # an idle connection meets no reset
             yield Experiment("reset", name, caller)
         if (caller, name) in layout.write_links:
-            yield Experiment("response-lost", name, caller)
+            yield _lost_responses(caller, name, layout)
+
+
+def _lost_responses(caller: str, name: str, layout: Layout) -> Experiment:
+    experiment, store = Experiment("response-lost", name, caller), layout.store_of(name)
+    if store is not None and store.kind in WITH_COMMITS and layout.round_trips.get((caller, name), 0) > ROUND_TRIPS_MAX:
+        return experiment._replace(at_commits=True, lost_percent=LOST_COMMITS_PERCENT)
+    return experiment
 
 
 def _on_alerts(layout: Layout) -> Iterator[Experiment]:
@@ -208,6 +222,20 @@ def selected(experiments: Sequence[Experiment], only: Sequence[str], layout: Lay
     if needs_recreate and RECREATE not in wanted:
         return [RECREATE, *wanted]
     return wanted
+
+
+def impossible(rehearsals: Rehearsals, traffic: Traffic, *, is_found: bool) -> dict[Experiment, str]:
+    """The rehearsals that cannot be played under a load, each with why. Until the load ``is_found`` on a running copy,
+    it may get further routes and journeys."""
+    reasons = {}
+    may_get_routes = not (is_found or traffic.locustfile)
+    if not (traffic.urls or may_get_routes):
+        reasons[SURGE_EXPERIMENT] = "the load has no route to GET; give one with --url"
+    may_get_journeys = not is_found and traffic.generates and not traffic.journeys
+    if not (traffic.creating_journeys() or may_get_journeys):
+        why = "it needs a --journey whose writes create something"
+        reasons |= dict.fromkeys([RESTORE_EXPERIMENT, UPGRADE_EXPERIMENT], why)
+    return {one: reasons[one] for one in compress(REHEARSALS, rehearsals) if one in reasons}
 
 
 def unmatched(experiments: Sequence[Experiment], only: Sequence[str]) -> list[str]:

@@ -27,6 +27,7 @@ class CopyEnvironment(Environment):
         self._runner = runner
         self._targets = targets
         self._password: str | None = None
+        self._latest: GameDay | None = None
 
     def prepare(self, playbook: str, seed: int | None, values: Sequence[str], *, shared: bool = False) -> Prepared:
         prepared, self._password = self._runner.prepare(playbook, self._targets, seed, values)
@@ -40,7 +41,11 @@ class CopyEnvironment(Environment):
         listener: Listener,
         progress: Callable[[str, int, int], None],
     ) -> GameDay:
-        return GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
+        self._latest = GameDay(prepared, options, stop, listener, self._runner.system(prepared, stop, self._password))
+        return self._latest
+
+    def weighs(self, prepared: Prepared, *, is_asked: bool) -> bool:
+        return False  # that was decided before the copy was made
 
     def handed_over(self) -> AbstractContextManager[str]:
         return super().handed_over() if self._hand_over is None else self._hand_over()
@@ -50,4 +55,7 @@ class CopyEnvironment(Environment):
         return True
 
     def start_afresh(self) -> None:
+        # The load of a target file is no part of what a clone has to prove, so only a game day shows whether it works.
+        if self._runner.is_clone and self._latest is not None and self._latest.deviation is not None:
+            self._runner.origin.give_up()
         self._runner.restart()

@@ -22,6 +22,7 @@ from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.evidence import History
 from reports.harm.history import requests_by_route
 from reports.judge import Evidence, gather
+from reports.pressure import HostPressure
 from reports.rehearsals import wording_of
 from reports.rundir import CheckResult, Event, Verdict
 from reports.rundir.history import QUERY, REQUEST
@@ -32,7 +33,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen = Observation(f"runs/{game.run.path.name}")
     seen.has_left_a_fault = game.method is not None and bool(game.method.active)
     seen.logs = _logs(game, layout)
-    seen.host = Host(crowded=was_crowded(evidence.host))
+    seen.host = Host(crowded=was_crowded(evidence.host), was_busy=bool(HostPressure(evidence.host).periods()))
     seen.cores = processors() * fmean([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
     load = [operation for operation in evidence.load if operation.op == REQUEST]
     seen.requests = requests_by_route(load, evidence.start_ns, redact)
@@ -67,8 +68,8 @@ def _journey_error(game: GameDay, history: History) -> str:
 
 
 def times_of_faults(events: Sequence[Event]) -> tuple[float, float]:
-    """When the first fault was injected, and when the last began to be reverted; 0 without any."""
-    injected_s = min(_times(events, event="fault", state="injected"), default=0.0)
+    """When the injection of the first fault began, and when the last began to be reverted; 0 without any."""
+    injected_s = min(_times(events, event="fault", state="injecting"), default=0.0)
     return injected_s, max(_times(events, event="fault", state="healing"), default=0.0)
 
 

@@ -109,7 +109,9 @@ class Recreation:
             declared = declared_places(self._sandbox, name)
             files = written_files(self._sandbox, container, since_wall_s)
             if not writes:  # nothing may have asked it to write to what it has made for its data
-                files += [file for file in written_files(self._sandbox, container) if DATA.search(file.path)]
+                # On a clone, that was before the container was made.
+                earlier = written_files(self._sandbox, container, self._sandbox.reset_wall_s)
+                files += [file for file in earlier if DATA.search(file.path)]
             if outside := [file for file in dict.fromkeys(files) if file.is_data and file.place not in declared]:
                 changed[name] = outside
         return writes, changed

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from msgspec import structs
 
-from blackstart.errors import InputError, Interrupted
+from blackstart.errors import Deviation, InputError, Interrupted
 from blackstart.nodes import select
 from chaos.audit.copy.container import each_container
-from chaos.audit.copy.sandbox import Sandbox
+from chaos.audit.copy.sandbox import Sandbox, Template
 from chaos.audit.copy.startup import PATIENCE_S, Startup, usual_recovery_s
 from chaos.audit.data.aftermath import Aftermath
 from chaos.audit.data.files import databases_in
@@ -24,13 +24,15 @@ from chaos.audit.data.workers import ASKS_WITHIN_S, Workers
 from chaos.audit.judging.analysis import ending_of
 from chaos.audit.judging.observation import Observation, Services
 from chaos.audit.load.journeys import Trials
-from chaos.audit.load.requesting import await_load, errors_at, redirects_at
+from chaos.audit.load.requesting import await_load, await_urls, errors_at, redirects_at
 from chaos.audit.load.traffic import journeys_as_in
 from chaos.audit.load.watching import LoadWatch
 from chaos.audit.model.layout import Layout, Link, Traffic, role_of
 from chaos.audit.model.rehearsals import Rehearsals
+from chaos.audit.model.times import Times
 from chaos.audit.planning import playbooks
 from chaos.audit.planning.series import RECREATE, Experiment
+from chaos.audit.playing.cloning import Origin
 from chaos.audit.playing.evidence import observe
 from chaos.audit.playing.listener import Listener
 from chaos.audit.playing.recreation import Recreation
@@ -44,6 +46,7 @@ from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, following, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.agent.host import HostError
+from chaos.machines.errors import RuntimeFailed
 from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
 from chaos.playbook.rehearsals import ON_A_COPY
@@ -54,6 +57,7 @@ from loadgen.journey.trial import Trial
 from loadgen.urls import routes_of
 from reports.harm.course import State
 from reports.rehearsals import RESTORE_BACKUP, UPGRADE
+from reports.rundir.clock import boot_s
 
 PROBES = 3
 OLD_RECHECK_S = 2.0
@@ -85,27 +89,118 @@ class Runner:
         self.layout = Layout({}, Traffic())
         """From discovery, on this copy or another."""
         self._waves: list[list[str]] = []
+        self.origin = Origin()
+        self.times = Times()
         self.start_s = 0.0
-        """How long the copy's latest start took."""
+        """How long the copy's latest start from nothing took."""
         self.is_fresh = False
         """Whether the copy was restarted, and nothing has been played on it since."""
+        self.is_clone = False
+        self.is_spoilt = False
+        """Whether it must be started afresh before anything more is played."""
         self._log_files: LogFiles | None = None
 
+    def on_another(self, sandbox: Sandbox) -> Runner:
+        """A runner of another copy of the same project, which has not been started."""
+        other = Runner(sandbox, self.directory, self.timeout_s)
+        other.layout, other.origin, other.times, other.start_s = self.layout, self.origin, self.times, self.start_s
+        return other
+
+    # Starting the copy.
+
     def start(self, commands: Mapping[str, Sequence[str]] | None = None) -> Startup:
-        """Start the copy with new containers and new data, and with other ``commands`` for some services."""
-        self.sandbox.use(self._release)  # a restore has left it without some of its files
-        self.sandbox.reset(commands or {})
-        startup = Startup(self.sandbox, self.layout if self.layout.services else None)
+        """Start the copy with new containers and empty volumes, and with other ``commands`` for some services."""
+        self._reset(commands, None)
+        startup = Startup(self.sandbox, self.layout if self.layout.services else None, is_first=True)
         startup.run()
         self._waves, self.start_s = startup.waves, startup.took_s
         return startup
 
+    def _reset(self, commands: Mapping[str, Sequence[str]] | None, template: Template | None) -> None:
+        self.sandbox.use(self._release)  # a restore has left it without some of its files
+        self.sandbox.reset(commands or {}, template=template)
+        self.is_clone = template is not None
+
+    def keep_template(self) -> None:
+        """Stop the copy, which has been started and set up, and have all fresh starts begin with its data."""
+        self.sandbox.say("keeping the copy's disks, to start clones from them")
+        self.spoil()
+        try:
+            self.origin.take_from(self.sandbox, self._waves)
+        except (HostError, RuntimeFailed) as error:  # such as a lack of space
+            self._give_up_clones(str(error))
+
     def restart(self, commands: Mapping[str, Sequence[str]] | None = None) -> None:
-        """Like :meth:`start`, and wait until the copy works as the layout has it."""
+        """Start the copy afresh, as a clone if that works, and wait until it works as the layout has it."""
+        began_s = boot_s()
+        if self.origin.awaits_template:
+            self._start_from_nothing(None)
+            self.keep_template()
+        if not self._start_clone(commands):
+            self._start_from_nothing(commands)
+        self.is_fresh, self.is_spoilt = True, False
+        self.times.fresh_starts_s.append(boot_s() - began_s)
+
+    def _start_from_nothing(self, commands: Mapping[str, Sequence[str]] | None) -> None:
         self.start(commands)
         await_load(self.sandbox, self.layout.traffic)
-        self.is_fresh = True
         self.idle_workers(PATIENCE_S)
+
+    def _start_clone(self, commands: Mapping[str, Sequence[str]] | None) -> bool:
+        """Returns whether there is a template, and its clone works."""
+        template = self.origin.template
+        if template is None:
+            return False
+        startup = Startup(self.sandbox, self.layout, self.origin.services)
+        startup.patience_s = usual_recovery_s(self.start_s)
+        if self.origin.is_proven:
+            startup.stable_s = 0.0
+        try:
+            self._reset(commands, template)
+            startup.run()
+            self._require_as_discovered()
+        except (Deviation, HostError) as error:
+            self._give_up_clones(str(error).partition("\n")[0])
+            return False
+        self._waves, self.origin.is_proven = startup.waves, True
+        return True
+
+    def _require_as_discovered(self) -> None:
+        """A clone lacks what a first start or a setup has written outside the volumes. Raises :class:`Deviation`."""
+        traffic = self.layout.traffic
+        await_load(self.sandbox, replace(traffic, urls=()))
+        self.proven_journeys()
+        wrong = await_urls(self.sandbox, traffic, traffic.urls) or redirects_at(
+            self.sandbox, traffic, self.layout.pages
+        )
+        if wrong:
+            raise Deviation(f"a route answers differently: {next(iter(wrong.values()))}")
+        if ended := self.layout.services.keys() - self.sandbox.running().keys():
+            raise Deviation(f"{min(ended)} has ended")
+        if idle := self.idle_workers(PATIENCE_S):
+            worker, queue = min(idle)
+            raise Deviation(f"{worker} takes no jobs from {queue}")
+
+    def _give_up_clones(self, why: str) -> None:
+        self.origin.give_up()
+        self.sandbox.say(self.sandbox.project.redact(f"clones do not work, so each copy starts from nothing: {why}"))
+
+    def spoil(self) -> None:
+        self.is_fresh, self.is_spoilt = False, True
+
+    def make_usable(self) -> None:
+        """Start the copy afresh if it is spoilt."""
+        if self.is_spoilt:
+            self.sandbox.say("starting the copy afresh")
+            self.restart()
+
+    def make_fresh(self) -> None:
+        """Start the copy afresh, unless nothing has been played on it."""
+        if not self.is_fresh:
+            self.spoil()
+        self.make_usable()
+
+    # Looking at the copy.
 
     @property
     def restarts(self) -> Restarts:
@@ -137,6 +232,8 @@ class Runner:
         if redirects_at(self.sandbox, traffic, self.layout.pages):
             return False
         return not self.idle_workers(ASKS_WITHIN_S)
+
+    # Playing.
 
     def files(self, experiment: Experiment) -> tuple[Path, Path]:
         """The experiment's playbook and target file."""
@@ -214,7 +311,9 @@ class Runner:
             seen = Recreation(self.sandbox, self.layout, self._waves, self.restarts, self.timeout_s).play()
         else:
             seen = self._play_game_day(experiment, recovery_s, after_s)
-        seen.is_first = is_first
+        if seen.healing_s:
+            self.times.faults_s.append(seen.healing_s - seen.injected_s)
+        seen.is_first, seen.is_on_a_clone = is_first, self.is_clone
         if not seen.trouble:
             after = self._integrity_of(before.intact, experiment.service)
             seen.stored.intact, seen.stored.corrupt = after.intact, after.damaged

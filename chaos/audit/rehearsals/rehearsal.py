@@ -142,10 +142,10 @@ class Rehearsal(ABC):
 
     # The services.
 
-    def _start(self, services: Collection[str] | None = None) -> None:
+    def _start(self, services: Collection[str] | None = None, *, is_first: bool = False) -> None:
         """Start all services or some, as far as they do not run. Raises :class:`Refuted`."""
         try:
-            Startup(self._sandbox, self._layout, services).run()
+            Startup(self._sandbox, self._layout, services, is_first=is_first).run()
         except DoesNotStart as error:
             raise Refuted(f"{error.service} does not start: {error.trouble.text}", error.service) from None
         except Deviation as error:

@@ -145,7 +145,7 @@ class Restore(Rehearsal):
         self._destroy(release)
         self._note("starting the copy without the restore, to see that the data is gone")
         try:
-            self._start()
+            self._start(is_first=True)
             self._set_up_journeys()  # the reads need their account
         except Refuted as error:
             return error

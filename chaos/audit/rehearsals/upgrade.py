@@ -12,10 +12,10 @@ from graphlib import TopologicalSorter
 
 from blackstart.errors import Deviation
 from chaos.audit.copy.container import Container
+from chaos.audit.copy.labels import start_timeout_s
 from chaos.audit.copy.older import have_same_files
 from chaos.audit.copy.project import declared_links, dependencies, replicas
 from chaos.audit.copy.release import Release
-from chaos.audit.copy.sandbox import START_S
 from chaos.audit.copy.startup import POLL_S
 from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Layout, Link
@@ -196,7 +196,8 @@ class Upgrade(Rehearsal):
         return stores
 
     def _run_jobs(self) -> list[str]:
-        jobs = self._in_order(self._sandbox.project.services.keys() - self._layout.services.keys())
+        project = self._sandbox.project
+        jobs = self._in_order(project.services.keys() - self._layout.services.keys() - project.sidecars().keys())
         for name in jobs:
             self._outdated.pop(name, None)
             self._start_added(dependencies(self._sandbox.project.services[name]))
@@ -205,12 +206,13 @@ class Upgrade(Rehearsal):
         return jobs
 
     def _await_job(self, name: str) -> None:
-        for _ in self._sandbox.attempts(START_S, POLL_S):
+        timeout_s = start_timeout_s(self._sandbox.project, name)
+        for _ in self._sandbox.attempts(timeout_s, POLL_S):
             container = self._sandbox.containers()[name][0]
             if not container.is_running:
                 break
         else:
-            raise Refuted(f"the job {name} has not ended within {span(START_S)}", name)
+            raise Refuted(f"the job {name} has not ended within {span(timeout_s)}", name)
         if container.exit_code:
             raise Refuted(f"the job {name} has ended with {container.exit_code}", name)
 
@@ -254,7 +256,8 @@ class Upgrade(Rehearsal):
         services = self._sandbox.project.services
         for name in self._outdated.keys() - services.keys():
             self._remove(name, self._outdated[name])
-        for name in self._in_order(set(self._changed) & self._layout.services.keys()):
+        lasting = self._layout.services.keys() | self._sandbox.project.sidecars().keys()
+        for name in self._in_order(lasting & self._changed.keys()):
             if name in self._outdated or name not in self._sandbox.containers():
                 self._replace(name, self._outdated.get(name, []))
 

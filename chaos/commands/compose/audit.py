@@ -17,11 +17,13 @@ import typer
 from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.units import format_duration
 from blackstart.errors import InputError
+from chaos.audit.auditing.queue import Queue
 from chaos.audit.auditing.whole import TIMEOUT_S, Display, Limits, WholeAudit
 from chaos.audit.discovery.expectation import expected
+from chaos.audit.docker.bind_mounts import check_readable_mounts
 from chaos.audit.model.layout import Traffic
 from chaos.audit.model.rehearsals import Rehearsals, read_backup
-from chaos.audit.planning.series import refuse_inconceivable
+from chaos.audit.planning.series import Experiment, refuse_inconceivable
 from chaos.audit.rehearsals.remains import remains_of
 from chaos.commands.compose import show
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
@@ -37,6 +39,8 @@ from chaos.commands.compose.options import (
 )
 from chaos.commands.compose.private_copy import rehearsals_in
 from chaos.commands.new_files import make_directory
+from chaos.commands.operating.cpu_weight import CpuWeight
+from chaos.commands.progress import never_silent
 from chaos.commands.run import finish, play
 from chaos.commands.terminal import console, results
 from chaos.engine.system import RunOptions
@@ -45,6 +49,7 @@ from chaos.playbook import find
 from reports.alerts.selector import selector_of
 from reports.audit import render
 from reports.audit.result import ALERT_WITHIN_S, KINDS, Audit, Untested
+from reports.phrases import listed
 
 ALERT_WITHIN = format_duration(ALERT_WITHIN_S)
 LABEL = rf"({'|'.join(KINDS)}|untested):[^\s,;]+"
@@ -95,6 +100,7 @@ def audit(
     recovery: Recovery = None,
     budget: Budget = None,
     copies: Copies = None,
+    cpu_weight: CpuWeight = None,
     backup: Backup = None,
     older: Older = "",
     surge: Surge = False,
@@ -122,7 +128,8 @@ def audit(
     if bool(playbook) != bool(targets) or (playbook and any(of_a_series)):
         raise InputError("--play and --targets go together, and their files decide the load and the faults")
     accepted, only = _accepted(accept) if accept else [], split(only)
-    subject = Subject(files, profiles, skipped, allowed, rehearsals_in(playbook, ()) if playbook else rehearsals)
+    rehearsed = rehearsals_in(playbook, ()) if playbook else rehearsals
+    subject = Subject(files, profiles, skipped, allowed, rehearsed, cpu_weight)
     traffic, gaps = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
     refuse_inconceivable(list(subject.project.services), only, rehearsals)
     _check_rehearsals(subject, rehearsals, may_have_journeys=bool(traffic.journeys or openapi))
@@ -158,10 +165,16 @@ def _check_rehearsals(subject: Subject, rehearsals: Rehearsals, *, may_have_jour
 
 def _conduct(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, result: Audit) -> None:
     """However the audit ends, the report has what was found until then."""
-    display = Display(show.discovered, show.progress, lambda finding: show.finding(finding, console()))
+
+    def announce(experiment: Experiment, queue: Queue, copies: int) -> None:
+        subject.step = f"playing {listed([one.name for one in queue.playing()])}"
+        show.progress(experiment, queue, copies)
+
+    display = Display(show.discovered, announce, lambda finding: show.finding(finding, console()), show.gap)
     directory = Path(result.directory)
     try:
-        WholeAudit(subject, traffic, only, limits, result, display).run()
+        with never_silent(lambda: subject.step):
+            WholeAudit(subject, traffic, only, limits, result, display).run()
     finally:
         if any(directory.iterdir()) or result.log or result.findings:
             render.publish(result, directory)
@@ -170,6 +183,7 @@ def _conduct(subject: Subject, traffic: Traffic, only: list[str], limits: Limits
 
 
 def _show_plan(subject: Subject, traffic: Traffic, only: list[str], limits: Limits, *, as_json: bool) -> None:
+    check_readable_mounts(subject.project)
     with subject.older_release():
         layout = replace(expected(subject.project, traffic), rehearsals=subject.rehearsals)
     show.plan(subject, layout, only, limits, as_json=as_json)

@@ -9,7 +9,7 @@ import shlex
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,6 +29,8 @@ from chaos.audit.playing.targets import NamesNoCopy, targets_on
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.options import Subject
 from chaos.commands.new_files import make_directory
+from chaos.commands.operating.cpu_weight import weighted
+from chaos.commands.progress import never_silent
 from chaos.commands.show import show_result
 from chaos.commands.terminal import console, results
 from chaos.engine.environment import Environment
@@ -65,6 +67,7 @@ class Request(NamedTuple):
     allowed: list[str]
     out: Path
     as_json: bool
+    cpu_weight: bool | None = None
 
     def compose_files(self) -> list[Path]:
         """By default, those beside the target file."""
@@ -72,7 +75,7 @@ class Request(NamedTuple):
 
     def subject(self) -> Subject:
         """The project. Does not return if the search has to run beside the engine."""
-        subject = Subject(self.compose_files(), self.profiles, self.skipped, self.allowed)
+        subject = Subject(self.compose_files(), self.profiles, self.skipped, self.allowed, cpu_weight=self.cpu_weight)
         subject.leave_to_a_controller(self.resume or self.out, resumes=self.resume is not None)
         return subject
 
@@ -93,7 +96,7 @@ def explore(request: Request) -> int:
     earlier = read_record(request.resume) if request.resume else None
     name = time.strftime(f"%Y%m%dT%H%M%SZ-search-{secrets.token_hex(2)}", time.gmtime())
     directory = request.resume or request.out / name
-    with signals_interrupt(), _place(request, directory) as place:
+    with signals_interrupt(), never_silent(lambda: "searching"), _place(request, directory) as place:
         record = _record_for(request, place.path, earlier)
         make_directory(directory)
         assert place.targets.explore is not None
@@ -156,7 +159,8 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     path = request.targets
     if request.in_place:
         targets = _checked(file.load(path, Variables(os.environ, settings(request.values))), path)
-        yield Place(TargetFileEnvironment(path, _reset_of(targets, request)), path, targets)
+        with weighted() if request.cpu_weight else nullcontext():
+            yield Place(TargetFileEnvironment(path, _reset_of(targets, request)), path, targets)
         return
     try:
         targets = _checked(targets_on("copy", path, request.values), path)
@@ -173,9 +177,10 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     traffic = journeys_as_in(targets, path.parent, subject.project)
     with (
         tempfile.TemporaryDirectory() as scratch,
-        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, _, controls),
     ):
-        known = claims_of_controls(discovery.controls) + gaps_of_a_search(discovery.gaps_of_controls)
+        runner.make_fresh()
+        known = claims_of_controls(controls.played) + gaps_of_a_search(controls.gaps)
         yield Place(CopyEnvironment(runner, path), path, targets, known)
 
 
@@ -187,19 +192,19 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
     path = directory / "targets.yaml"
     with (
         tempfile.TemporaryDirectory() as scratch,
-        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, gaps, controls),
     ):
         if not path.exists():
             texts = {**runner.layout.traffic.journeys, path.name: target_file_for(runner.layout, TIMEOUT_S)}
             make_directory(directory)
             for name, text in texts.items():
                 (directory / name).write_text(text, encoding="utf-8")
-        if not runner.is_fresh:
-            subject.say("starting the copy afresh")
-            runner.restart()  # as for every later play: discovery has written to it
+        if runner.origin.awaits_template:
+            runner.keep_template()
+        runner.make_fresh()  # as for every later play
         targets = _checked(targets_on("copy", path), path)
         hooks = [Gap(part.id, part.why) for part in subject.left_out if part.are_hooks]
-        known = claims_of_controls(discovery.controls) + gaps_of_a_search(discovery.gaps + hooks)
+        known = claims_of_controls(controls.played) + gaps_of_a_search([*gaps, *controls.gaps, *hooks])
         yield Place(CopyEnvironment(runner, path), path, targets, known)
 
 

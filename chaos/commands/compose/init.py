@@ -16,6 +16,7 @@ from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.compose.options import FollowLinks, GenerateWrites, Locustfile, OpenApi, Subject, Urls
 from chaos.commands.new_files import make_directory, write_new
+from chaos.commands.progress import never_silent
 
 app = typer.Typer(add_completion=False)
 
@@ -47,16 +48,17 @@ def init(
         targets, playbook, *_ = write_new(first_files(flags), out)
         print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
-    subject = Subject(files, profiles, skipped, allowed)
+    subject = Subject(files, profiles, skipped, allowed, cpu_weight=False)
     traffic, left_out = subject.traffic(urls, openapi, locustfile, journeys, generate, follow)
     make_directory(out)
     with (
+        never_silent(lambda: subject.step),
         tempfile.TemporaryDirectory() as scratch,
-        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, discovery),
+        discovered(subject, traffic, Path(scratch), TIMEOUT_S) as (runner, gaps, controls),
     ):
         recovery_s = usual_recovery_s(runner.start_s)
         texts = dict(scaffold.files(subject.project.name, runner.layout, TIMEOUT_S, recovery_s))
     targets, playbook, *_ = write_new(texts, out)
-    for gap in (*left_out, *discovery.gaps):
+    for gap in (*left_out, *gaps, *controls.gaps):
         typer.echo(f"note: {gap.why}", err=True)
     print(f"To play one on a private copy: {subject.command} --play {playbook} --targets {targets}")

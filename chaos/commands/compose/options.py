@@ -6,7 +6,7 @@ import shlex
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -19,11 +19,13 @@ from chaos.audit.auditing.rehearsing import on_older_release
 from chaos.audit.auditing.whole import TIMEOUT_S
 from chaos.audit.copy import project
 from chaos.audit.copy.bound_volumes import with_bound_volumes
+from chaos.audit.copy.labels import refuse_wrong_labels
 from chaos.audit.copy.older import compose_files_of, with_shared_files
 from chaos.audit.copy.paging import without_alertmanager
 from chaos.audit.copy.project import Project
 from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery.survey import Discovery
+from chaos.audit.docker.containers import is_running
 from chaos.audit.docker.firewall import ALLOWANCES
 from chaos.audit.docker.handover import handed_over
 from chaos.audit.docker.sandbox import DockerSandbox, private_copy, refuse_unsafe
@@ -39,6 +41,8 @@ from chaos.audit.vm.sharing import refuse_unshared
 from chaos.broken_pipe import signals_interrupt
 from chaos.commands.compose.flags import Allowed, Files, Journeys, Profiles, Skipped
 from chaos.commands.new_files import make_directory
+from chaos.commands.operating.cpu_weight import CpuWeight, weighted
+from chaos.commands.progress import never_silent
 from chaos.commands.terminal import console
 from chaos.engine.stop import StopRequest
 from chaos.machines.docker import engine
@@ -87,8 +91,15 @@ class Subject:
     """
 
     def __init__(
-        self, files: Files, profiles: Profiles, skipped: Skipped, allowed: Allowed, rehearsals: Rehearsals = NONE
+        self,
+        files: Files,
+        profiles: Profiles,
+        skipped: Skipped,
+        allowed: Allowed,
+        rehearsals: Rehearsals = NONE,
+        cpu_weight: CpuWeight = None,
     ) -> None:
+        self._cpu_weight = cpu_weight
         self.rehearsals = rehearsals
         self._files, self._profiles = files or [], split(profiles)
         self._older: Project | None = None
@@ -102,6 +113,7 @@ class Subject:
             self.project, alertmanagers = without_alertmanager(self.project)
             self.left_out += alertmanagers
         refuse_unsafe(self.project)
+        refuse_wrong_labels(self.project)
         rehearsals.refuse_impossible(self.project.services, self.allowed)
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]
@@ -109,9 +121,13 @@ class Subject:
         paths = [Path(path).absolute() for path in files or [Path()]]
         self._options_of_run = [*(f"--compose={path}" for path in paths), *flags]
         self._said: dict[str, float] = {}
+        self.step = ""
+        """What is being done."""
+        self._first_id = ""
 
     def say(self, text: str) -> None:
         """Print progress. The same line comes again only after a while."""
+        self.step = text
         if time.monotonic() > self._said.get(text, 0.0):
             self._said[text] = time.monotonic() + REPEAT_S
             console().print(f"  {text}", style="dim", markup=False, emoji=False, soft_wrap=True)
@@ -129,7 +145,8 @@ class Subject:
         # With any allowance the copy may reach production, and so would writes that nobody has seen.
         writes = not self.allowed if generate is None else generate
         follows = not self.allowed if follow is None else follow
-        traffic, gaps = traffic_of(self.project, urls or (), openapi, locustfile, journeys or (), generate=writes)
+        with never_silent(lambda: f"reading {openapi or 'the journeys'}"):
+            traffic, gaps = traffic_of(self.project, urls or (), openapi, locustfile, journeys or (), generate=writes)
         if generate is None and openapi and self.allowed:
             why = "with --allow, no writes are generated from the OpenAPI file unless --generate-writes asks for them"
             gaps.append(Gap("journeys", why, is_optional=True))
@@ -148,7 +165,10 @@ class Subject:
     @contextmanager
     def copy(self, stop: StopRequest) -> Iterator[DockerSandbox]:
         has_backup = self.rehearsals.backup is not None
-        with private_copy(self.project, self.allowed, self.say, stop, has_backup=has_backup) as sandbox:
+        with private_copy(
+            self.project, self.allowed, self.say, stop, has_backup=has_backup, images_of=self._first_id
+        ) as sandbox:
+            self._first_id = self._first_id or sandbox.id
             sandbox.options = self._options_of_run
             if self._older is not None:
                 self.say(f"providing the release {self.rehearsals.older}")
@@ -172,14 +192,31 @@ class Subject:
         refuse_if_locked()
         for left_out in self.left_out:
             self.say(left_out.why)
-        with signals_interrupt(), self.older_release(), self.copy(StopRequest()) as sandbox:
+        with signals_interrupt(), self.older_release(), self._weighted(), self.copy(StopRequest()) as sandbox:
             yield sandbox
+
+    def _weighted(self) -> AbstractContextManager[None]:
+        if self._cpu_weight is False:
+            return nullcontext()
+        if self._cpu_weight is None and is_running(self.project):
+            self.say(
+                f"no CPU weight, because {self.project.name} itself runs here; --cpu-weight takes one all the same"
+            )
+            return nullcontext()
+        return weighted()
 
     @contextmanager
     def environment(
         self, targets: Path, values: Sequence[str] = (), *, for_players: bool = False
     ) -> Iterator[CopyEnvironment]:
         """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
+        with ExitStack() as stack:
+            with never_silent(lambda: self.step):
+                environment = stack.enter_context(self._started(targets, values, for_players=for_players))
+            yield environment
+
+    @contextmanager
+    def _started(self, targets: Path, values: Sequence[str], *, for_players: bool) -> Iterator[CopyEnvironment]:
         written = targets_on("copy", targets, values)
         load = written.load
         with tempfile.TemporaryDirectory() as scratch, self.first_copy() as sandbox:

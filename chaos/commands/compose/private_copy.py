@@ -46,13 +46,14 @@ class PrivateCopy(NamedTuple):
         return None
 
     def started_for(
-        self, playbook: str, values: Sequence[str], out: Path | None = None
+        self, playbook: str, values: Sequence[str], out: Path | None = None, cpu_weight: bool | None = False
     ) -> AbstractContextManager[Environment]:
         """With ``out``, the directory of the results, the command may go on beside an engine in a virtual machine."""
         from chaos.commands.compose.options import Subject
 
         for_players = may_be_drill(playbook, values)  # before anything is built
-        subject = Subject(self.files, self.profiles, self.skipped, self.allowed, rehearsals_in(playbook, values))
+        rehearsals = rehearsals_in(playbook, values)
+        subject = Subject(self.files, self.profiles, self.skipped, self.allowed, rehearsals, cpu_weight)
         if out is not None and not for_players:  # their pages and their Compose file would be out of reach
             subject.leave_to_a_controller(out)
         return subject.environment(self.targets, values, for_players=for_players)

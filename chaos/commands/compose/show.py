@@ -11,19 +11,20 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from chaos.audit.auditing.copies import Queue
+from chaos.audit.auditing.queue import Queue
 from chaos.audit.auditing.whole import Limits
+from chaos.audit.copy import labels
 from chaos.audit.load import entries
 from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.model.stores import kind_by_image
 from chaos.audit.planning.playbooks import duration_s
-from chaos.audit.planning.series import Experiment, selected, series, unmatched
+from chaos.audit.planning.series import Experiment, impossible, selected, series, unmatched
 from chaos.commands.compose.options import Subject
 from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console
 from loadgen.urls import routes_of
 from reports.audit import notes, render
-from reports.audit.result import KINDS, Audit, Finding, ServiceInfo
+from reports.audit.result import KINDS, Audit, Finding, ServiceInfo, Untested
 from reports.phrases import counted
 
 ESTIMATED = "This is read from the Compose file. The audit goes by the ports, connections and files that it sees."
@@ -39,6 +40,10 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
     experiments = selected(series(layout), only, layout)
     for pattern in unmatched(experiments, only):
         _print(console(), f"warning: --only {pattern} {UNMATCHED}", "yellow")
+    reasons = impossible(layout.rehearsals, layout.traffic, is_found=False)
+    for experiment in reasons.keys() & experiments:
+        _print(console(), f"warning: {experiment.name} cannot be played: {reasons[experiment]}", "yellow")
+        experiments.remove(experiment)
     planned = {experiment: duration_s(experiment, layout, limits.timeout_s) for experiment in experiments}
     project, total_s = subject.project, sum(planned.values())
     copied = _copied(subject)
@@ -55,6 +60,10 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
     for why in left_out:
         print(f"  {why}")
     print(f"  volumes: new and empty; bind mounts to copy: {', '.join(copied) or 'none'}")
+    if emptied := labels.emptied_directories(project):
+        print(f"  they start empty: {', '.join(emptied)}")
+    for name, owner in project.sidecars().items():
+        print(f"  {name} shares the network of {owner}, and gets no faults of its own")
     print(f"  it can reach: {', '.join(['itself', *subject.allowed])}")
     print(f"  load: {_load(subject, layout.traffic)}")
     width = max((len(experiment.name) for experiment in planned), default=0)
@@ -107,8 +116,12 @@ def discovered(audit: Audit) -> None:
     for control in audit.controls:
         if control.noticed_by:
             _print(console(), control.clause)
-    for gap in audit.gaps():
-        _print(console(), f"warning: {gap.why}", "yellow")
+    for untested in audit.gaps():
+        gap(untested)
+
+
+def gap(untested: Untested) -> None:
+    _print(console(), f"warning: {untested.why}", "yellow")
 
 
 def _store(service: ServiceInfo) -> str:

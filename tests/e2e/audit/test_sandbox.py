@@ -9,8 +9,10 @@ from blackstart.errors import Interrupted
 from chaos.audit.copy.container import EXITED
 from chaos.audit.copy.project import Project, normalized
 from chaos.audit.copy.startup import Startup
+from chaos.audit.docker.containers import root_of
 from chaos.audit.docker.sandbox import private_copy
 from chaos.engine.stop import StopRequest
+from chaos.machines.agent import processes
 from chaos.systems.troubles import Cause
 from tests.helpers.memory.engine import Engine, Program
 from tests.helpers.memory.sandbox import MemorySandbox
@@ -165,6 +167,25 @@ def test_down_and_up_keep_named_volumes_and_a_reset_keeps_only_the_backup(sandbo
     assert sandbox.backup_bytes() == empty_bytes
 
 
+def test_a_clone_has_the_data_of_its_template_and_changes_nothing_of_that(sandbox):
+    places = ["/data", "/anonymous", "/config"]
+    for place in places:
+        write(sandbox, f"{place}/key", "kept")
+    sandbox.stop_containers([web_of(sandbox)])
+    template, made_wall_s = sandbox.keep_template(), sandbox.reset_wall_s
+    for _ in range(2):
+        sandbox.reset({}, template=template)
+        start(sandbox)
+        assert (files_in(sandbox, *places), sandbox.reset_wall_s) == (
+            {f"{it}/key": "kept" for it in places},
+            made_wall_s,
+        )
+        write(sandbox, "/data/key", "changed")
+    sandbox.reset({})
+    start(sandbox)
+    assert files_in(sandbox, *places) == {"/config/key": "the user's"}
+
+
 def test_another_release_reaches_only_new_containers_and_finds_the_data(sandbox):
     write(sandbox, "/data/row", "kept")
     sandbox.use(sandbox.older)
@@ -174,3 +195,25 @@ def test_another_release_reaches_only_new_containers_and_finds_the_data(sandbox)
     start(sandbox)
     assert (web_of(sandbox).variables["RELEASE"], "release 1" in sandbox.output("web")) == ("1", True)
     assert files_in(sandbox, "/data") == {"/data/row": "kept"}
+
+
+@pytest.mark.parametrize("sandbox", [pytest.param(on_docker, marks=ON_DOCKER)], indirect=True)
+def test_a_clone_is_sparse_and_loses_at_a_power_cut_what_a_fresh_disk_does(sandbox):
+    def after_a_power_cut(name):
+        write(sandbox, f"/data/{name}", "synced")
+        sandbox.sync()
+        write(sandbox, f"/data/{name}-unsynced", "gone")
+        web = web_of(sandbox)
+        node = {"pid": web.process, "started": processes.start_time(web.process), "data": f"{root_of(web)}/data"}
+        sandbox.host.call("power_off", nodes=[node | {"cgroup": processes.freezer_of(web.process)}])
+        assert any(not web_of(sandbox).is_running for _ in sandbox.attempts(30, 0.1))
+        sandbox.save_disk(*sandbox.storage.disks_at("web", "/data"))  # which waits until it is unmounted
+        sandbox.start(web)
+        return files_in(sandbox, "/data")
+
+    assert after_a_power_cut("fresh") == {"/data/fresh": "synced"}
+    sandbox.stop_containers([web_of(sandbox)])
+    sandbox.reset({}, template=sandbox.keep_template())
+    assert max(image.stat().st_blocks * 512 for image in sandbox.directory.glob("disks/*.img")) < 100 << 20
+    start(sandbox)
+    assert after_a_power_cut("cloned") == {"/data/fresh": "synced", "/data/cloned": "synced"}

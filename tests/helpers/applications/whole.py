@@ -83,7 +83,19 @@ def in_memory(deployment, seed=0, source=Copies, **options):
             yield source(deployment, Path(scratch).resolve(), seed, **options)
 
 
-def audit(deployment, seed=0, accepted=(), only=None, budget_s=math.inf, copies=1, once_discovered=id, **options):
+def audit(
+    deployment,
+    seed=0,
+    accepted=(),
+    only=None,
+    budget_s=math.inf,
+    copies=1,
+    *,
+    once_discovered=id,
+    once_begun=id,
+    once_refused=id,
+    **options,
+):
     """The result of ``blackstart audit --journey ... --only ...``, with all rehearsals."""
     with in_memory(deployment, seed, **options) as source:
         # A user names the routes that work, or leaves the audit to find them.
@@ -93,7 +105,11 @@ def audit(deployment, seed=0, accepted=(), only=None, budget_s=math.inf, copies=
         result = Audit(project="shop", directory=str(source.directory), accepted=list(accepted))
         limits = Limits(budget_s=budget_s, copies=copies)
         wanted = [deployment.only] if only is None else only
-        display = Display(discovered=lambda result: once_discovered(source))
+        display = Display(
+            discovered=lambda result: once_discovered(source),
+            experiment=lambda experiment, *_: once_begun(experiment.name),
+            gap=lambda gap: once_refused(gap.id),
+        )
         try:
             WholeAudit(source, replace(traffic, follows_links=True), wanted, limits, result, display).run()
         except Deviation:

@@ -1,5 +1,6 @@
 """An audit of a small shop, on made-up evidence."""
 
+import math
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -7,11 +8,13 @@ from types import SimpleNamespace
 from chaos.audit.auditing.auditor import Auditor
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.copy.container import RUNNING, Container
+from chaos.audit.copy.project import Project
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.discovery.description import describe
 from chaos.audit.judging.observation import Host, Observation, Services
 from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.audit.planning.series import Experiment
+from chaos.audit.playing.cloning import Origin
 from chaos.engine.stop import StopRequest
 from chaos.systems.troubles import Cause, Trouble
 from reports.audit.result import Audit
@@ -41,7 +44,7 @@ PAUSE, CRASH, CUT_POWER = (
 )
 DEAD, UNHEALTHY = Trouble(Cause.NOT_RUNNING, "it is not running"), Trouble(Cause.CHECK_FAILS, "unhealthy")
 SLOW_CHECK = Trouble(Cause.CHECK_TIMES_OUT, "its last health check took more than 1 s")
-QUIET, CROWDED = Host(), Host(crowded=True)
+QUIET, CROWDED = Host(), Host(crowded=True, crowded_at_the_end=True)
 BUSY, BUSY_EARLIER = Host(busy_at_the_end=True, busy_while_recovering=True), Host(busy_while_recovering=True)
 
 
@@ -65,7 +68,7 @@ def sandbox_with(*containers, project=None, **methods):
     by_service = {one.service: [one] for one in containers}
     unwritten = dict.fromkeys(Sandbox.__abstractmethods__)
     kind = type("PartialSandbox", (Sandbox,), unwritten)
-    sandbox = kind("bs0", project or SimpleNamespace(redact=str), lambda text: None, StopRequest())
+    sandbox = kind("bs0", project or Project("shop", Path(), {"services": {}}), lambda text: None, StopRequest())
     vars(sandbox).update({"containers": lambda: by_service} | methods)
     return sandbox
 
@@ -82,13 +85,15 @@ def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None, turns=None
     return audit_of_series([experiment], play, accepted, layout, stop, turns)
 
 
-def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, turns=None):
-    project = SimpleNamespace(services={name: {} for name in layout.services})
+def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, turns=None, spoil=lambda: None):
+    project = Project("shop", Path(), {"services": {name: {} for name in layout.services}})
     runner = SimpleNamespace(
         layout=layout,
         timeout_s=10,
         directory=Path(),
-        restart=lambda: None,
+        is_spoilt=False,
+        spoil=spoil,
+        origin=Origin(),
         sandbox=SimpleNamespace(say=lambda text: None, project=project),
         play=play,
         add_log_files=lambda seen: None,
@@ -99,8 +104,8 @@ def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, tu
     describe(result, layout, project)
     with suppress(KeyboardInterrupt) if stop else nullcontext():
         auditor = Auditor(runner, result, 60, lambda finding: None, turns or Turns())
-        for experiment in experiments:
-            auditor.examine(experiment)
+        for examined in filter(None, map(auditor.examine, experiments)):
+            auditor.close_gaps(examined, math.inf)
     result.conclude(stop)
     return result
 

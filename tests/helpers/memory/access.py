@@ -151,7 +151,8 @@ class MemoryFaults:
         assert kind in FAULTS
 
     def prepare(self, kind, fault_id, spec):
-        return MemoryInjection(FAULTS[kind](self._machine, spec), spec, self._health, self._active)
+        fault = FAULTS[kind](self._machine, spec)
+        return MemoryInjection(self._machine.engine, fault, spec, self._health, self._active)
 
     def close(self):
         pass
@@ -162,7 +163,8 @@ class MemoryInjection:
 
     damage = no_path = ()
 
-    def __init__(self, fault, spec, health, active):
+    def __init__(self, engine, fault, spec, health, active):
+        self._engine = engine
         self._fault, self._spec, self._health, self._active = fault, spec, health, active
 
     def inject(self):
@@ -171,6 +173,8 @@ class MemoryInjection:
         self._active.add(self)
         self._health.ending(self._spec.targets)
         next(self._fault)
+        if self._engine.injection_s:
+            timekeeping.sleep(self._engine.injection_s)
         return ""
 
     def verify(self):

@@ -195,6 +195,8 @@ class Engine:
         self.packets = Counter()
         self.cut_links, self.reset_links = set(), set()
         self.delays_s, self.lost_shares = {}, {}
+        self.injection_s = 0.0
+        """How long an injection goes on after its fault has begun to do harm."""
         self.is_busy = False
         """Whether other work takes most of the host's processors."""
 

@@ -2,15 +2,17 @@
 
 import shlex
 from collections import Counter
+from copy import deepcopy
 from email.message import Message
 from pathlib import Path
 
 from blackstart._shared import timekeeping
 from chaos.audit.copy import container as described
 from chaos.audit.copy.document import BACKUP, Copy
+from chaos.audit.copy.labels import emptied_directories
 from chaos.audit.copy.project import replicas
 from chaos.audit.copy.release import Release
-from chaos.audit.copy.sandbox import LOG_LINES, Sandbox
+from chaos.audit.copy.sandbox import LOG_LINES, Sandbox, Template
 from chaos.systems.troubles import Cause, Trouble, trouble_in
 from loadgen.journey.answers import Answer
 from loadgen.journey.site import Failed, NotSent, Outgoing, Site
@@ -57,11 +59,17 @@ class MemorySandbox(Sandbox):
 
     # Starting and stopping.
 
-    def _make_anew(self, commands, *, keeps_backup):
+    def _make_anew(self, commands, template, *, keeps_backup):
         self.remove_containers(list(self.engine.containers))
-        self._disks.clear()
+        self._disks = {volume: deepcopy(disk) for volume, disk in template.disks.items()} if template else {}
         if not keeps_backup:
             self._backup = Disk()
+
+    def keep_template(self):
+        mounted = [disk for one in self.engine.containers if one.program for disk in one.disks.values()]
+        assert not any(disk is own for disk in mounted for own in self._disks.values())
+        self.sync()
+        return Template(deepcopy(self._disks), {}, self.reset_wall_s)
 
     def up(self, services):
         for name in services:
@@ -86,7 +94,8 @@ class MemorySandbox(Sandbox):
                 wanted = self.storage.remains.get(source)
                 for file in filter(Path.is_file, sorted(Path(source).rglob("*"))):
                     below = file.relative_to(source)
-                    if wanted is None or any(map(below.is_relative_to, wanted)):
+                    is_left_out = any(map(file.is_relative_to, emptied_directories(self.newer.project)))
+                    if not is_left_out and (wanted is None or any(map(below.is_relative_to, wanted))):
                         disk.files[f"/{below}"] = File(file.read_text(), 2.0)
         return self._disks[volume]
 
@@ -104,7 +113,7 @@ class MemorySandbox(Sandbox):
         return [container for container in containers if self._own(container).stop()]
 
     def remove_containers(self, containers):
-        for container in list(map(self._own, containers)):
+        for container in list(map(self._own, self.with_sidecars(containers))):
             container.end(137)
             self.engine.containers.remove(container)
 

@@ -69,7 +69,7 @@ def test_only_the_container_gets_the_passwords(tmp_path):
     planned = action.complete(Planned._make([None] * len(Planned._fields)), [])
     commands, events = [], []
     sandbox = sandbox_with(
-        project=SimpleNamespace(redact=lambda text: redacted(text, ["of-the-project"])),
+        project=SimpleNamespace(redact=lambda text: redacted(text, ["of-the-project"]), sidecars=dict),
         run_shell=lambda service, command, *_: commands.append(command) or (False, "hunter2 is refused"),
         newer=Release.of(Copy(Project("shop", tmp_path, {"services": {}}), "bs0"), {}, tmp_path),
         stop_containers=list,

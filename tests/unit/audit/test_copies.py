@@ -1,6 +1,5 @@
 """How a series is shared out among copies, within the machine's means and the user's time."""
 
-import math
 import threading
 import time
 from contextlib import contextmanager
@@ -9,10 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart.errors import Deviation
-from chaos.audit.auditing import copies
-from chaos.audit.auditing.copies import Copies, Queue, copies_for
+from chaos.audit.auditing.copies import Copies, copies_for
+from chaos.audit.auditing.queue import Estimates, Queue
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.planning.gaps import of_budget
+from chaos.audit.planning.series import RESTORE_EXPERIMENT
 from chaos.engine.stop import StopRequest, thread_crashes
 from tests.helpers.blackstart import wait_until
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, LAYOUT, PAUSE, audited, seen
@@ -21,11 +21,27 @@ GIB = 1 << 30
 
 
 @pytest.mark.parametrize(
-    ("experiments", "cores", "memory", "free_cores", "fitting"),
-    [(30, 0.2, GIB, 2, 3), (30, 1.2, GIB, 2, 1), (30, 0.2, 5 * GIB, 16, 2), (5, 0.1, GIB, 16, 1), (30, 0.1, 0, 64, 4)],
+    ("cores", "memory", "free_cores", "fitting"),
+    [(0.2, GIB, 2, 3), (1.2, GIB, 2, 1), (0.2, 5 * GIB, 16, 2), (0.1, 0, 64, 4)],
 )
-def test_copies_fit_the_processors_the_memory_and_the_work(experiments, cores, memory, free_cores, fitting):
-    assert copies_for(experiments, cores, memory, free_cores, 16 * GIB) == fitting
+def test_copies_fit_the_processors_and_the_memory(cores, memory, free_cores, fitting):
+    assert copies_for(cores, memory, free_cores, 16 * GIB) == fitting
+
+
+def test_an_estimate_follows_what_experiments_of_its_kind_have_taken():
+    estimates = Estimates(SimpleNamespace(layout=LAYOUT, timeout_s=10, start_s=60), overhead_s=5)
+    planned_s = {one: estimates.of(one) - 5 for one in (CRASH, PAUSE)}
+    estimates.add(CRASH._replace(service="redis"), planned_s[CRASH] + 20)
+    estimates.add(PAUSE, planned_s[PAUSE] + 240)
+    assert (estimates.of(CRASH), estimates.of(PAUSE)) == (planned_s[CRASH] + 20, planned_s[PAUSE] + 240)
+    assert estimates.of(CUT_POWER) > 130
+    assert estimates.of(RESTORE_EXPERIMENT) > 130 + 3 * 60
+
+
+def test_what_is_left_includes_the_experiments_that_have_begun():
+    queue = Queue([270, 269, 268, 267, 10], float)
+    queue.take()
+    assert [round(queue.left_s(copies)) for copies in (1, 2, 5)] == [1084, 547, 270]
 
 
 @pytest.mark.parametrize(("left", "verdict"), [(CUT_POWER, "invalid"), (CUT_POWER._replace(service="redis"), "passed")])
@@ -61,14 +77,12 @@ def test_a_copy_that_is_alone_waits_for_the_others_and_keeps_later_ones_out():
     assert order == ["first", "alone", "later"]
 
 
-def play(monkeypatch, examine, starts=lambda sandbox: None):
-    """Six experiments on up to two copies. Returns the copies, and the stops of those that were removed."""
-    removed = []
+def play(examine, starts=lambda sandbox: None):
+    """Six experiments on up to two copies. Returns how many were used, the queue, and the stops of the removed ones."""
+    removed, queue = [], Queue(range(6), float)
 
-    def runner(sandbox, *_):
-        return SimpleNamespace(
-            sandbox=sandbox, directory=None, timeout_s=0, layout=None, restart=lambda: starts(sandbox)
-        )
+    def runner(sandbox):
+        return SimpleNamespace(sandbox=sandbox, on_another=runner, restart=lambda: starts(sandbox))
 
     @contextmanager
     def new_copy(stop):
@@ -77,32 +91,33 @@ def play(monkeypatch, examine, starts=lambda sandbox: None):
         finally:
             removed.append(stop)
 
-    def new_auditor(runner, _):
-        return SimpleNamespace(repair=lambda: None, examine=lambda experiment: examine(experiment, runner.sandbox.stop))
+    def work(runner):
+        for experiment in iter(queue.take, None):
+            examine(experiment, runner.sandbox.stop)
+            if runner.sandbox.stop.requested:
+                break
 
-    monkeypatch.setattr(copies, "Runner", runner)
-    first = runner(SimpleNamespace(stop=StopRequest(), say=print))
-    all_copies = Copies(first, Queue(range(6), float, math.inf), new_copy, new_auditor, print)
-    all_copies.play(2)
-    return all_copies, removed
+    copies = Copies(runner(SimpleNamespace(stop=StopRequest(), say=print)), new_copy, Turns(), work, queue.has_work)
+    copies.play(2)
+    return copies.used, queue, removed
 
 
-def test_each_experiment_is_played_once_and_two_at_a_time(monkeypatch):
+def test_each_experiment_is_played_once_and_two_at_a_time():
     together, played = threading.Barrier(2, timeout=30), []
-    all_copies, removed = play(monkeypatch, lambda experiment, _: (together.wait(), played.append(experiment)))
-    assert (sorted(played), all_copies.used, len(removed)) == ([*range(6)], 2, 1)
+    used, _, removed = play(lambda experiment, _: (together.wait(), played.append(experiment)))
+    assert (sorted(played), used, len(removed)) == ([*range(6)], 2, 1)
 
 
-def test_a_copy_that_is_not_ready_in_time_is_given_up(monkeypatch):
+def test_a_copy_that_is_not_ready_in_time_is_given_up():
     def never_ready(sandbox):
         assert sandbox.stop.wait(30)
         raise Deviation("stopped")
 
-    all_copies, _ = play(monkeypatch, lambda *_: None, never_ready)
-    assert (all_copies.queue.left, all_copies.used) == ([], 1)
+    used, queue, _ = play(lambda *_: None, never_ready)
+    assert (queue.left, used) == ([], 1)
 
 
-def test_an_error_on_one_copy_stops_the_other(monkeypatch):
+def test_an_error_on_one_copy_stops_the_other():
     together = threading.Barrier(2, timeout=30)
 
     def examine(experiment, stop):
@@ -112,7 +127,7 @@ def test_an_error_on_one_copy_stops_the_other(monkeypatch):
         assert stop.wait(30)
 
     with pytest.raises(Deviation, match="does not start again"):
-        play(monkeypatch, examine)
+        play(examine)
 
 
 def test_runs_side_by_side_stay_supervised_until_each_has_ended(monkeypatch):

@@ -238,7 +238,7 @@ def test_a_copy_keeps_modes_and_links_but_no_pipe(tmp_path):
     assert survey_tree(str(source), 10)["special"] == ""
     os.mkfifo(source / "pipe")
     assert survey_tree(str(source), 10)["special"] == "pipe"
-    copy_tree(str(source), str(copy := tmp_path / "copy"), "/nothing")
+    copy_tree(str(source), str(copy := tmp_path / "copy"))
     assert sorted(os.listdir(copy)) == ["link", "run"]
     assert [(copy / it).lstat().st_mode for it in (".", "run", "link")] == [
         (source / it).lstat().st_mode for it in (".", "run", "link")

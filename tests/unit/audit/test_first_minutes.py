@@ -13,7 +13,7 @@ from chaos.audit.auditing import whole
 from chaos.audit.discovery.survey import BaselineFails, Discovery
 from chaos.audit.docker import sockets
 from chaos.audit.judging.explanations import software_in
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Host, Observation
 from chaos.audit.load.journeys import Trials
 from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.planning import gaps
@@ -22,7 +22,7 @@ from chaos.systems.journeys import JourneyLoad
 from loadgen.journey.transport import SOCKETS
 from loadgen.recorder import Orders
 from reports.audit.result import Audit
-from tests.helpers.in_process.audits import CRASH, HANG, LAYOUT, audited, container, sandbox_with, seen
+from tests.helpers.in_process.audits import CRASH, HANG, LAYOUT, audit_of_series, audited, container, sandbox_with, seen
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import scripted
 
@@ -74,13 +74,11 @@ def test_so_has_the_proof_of_a_game_day_on_a_copy_but_not_its_load(on_copy, allo
     assert (launched, load._orders.timeout_s) == ([allowed_s], 2)
 
 
-@pytest.mark.parametrize(("load", "ending"), [(1.0, "no answer"), (7.0, "a load average of 7.0 on 2 processors")])
-def test_an_abort_has_the_url_without_its_query_the_response_and_a_busy_machine(monkeypatch, load, ending):
-    monkeypatch.setattr("os.getloadavg", lambda: (load, 0, 0))
-    monkeypatch.setattr("os.cpu_count", lambda: 2)
+@pytest.mark.parametrize(("host", "ending"), [(Host(), "no answer"), (Host(was_busy=True), "busy meanwhile")])
+def test_an_abort_has_the_url_without_its_query_the_response_and_a_busy_machine(host, ending):
     layout = replace(LAYOUT, traffic=replace(LAYOUT.traffic, urls=("https://localhost:8080/?key=hush",)))
     discovery = Discovery(SimpleNamespace(layout=layout, sandbox=SimpleNamespace(project=SimpleNamespace(redact=str))))
-    discovery.baseline = seen(HANG, HANG)
+    discovery.baseline = seen(HANG, HANG, host=host)
     with pytest.raises(BaselineFails) as raised:
         discovery._learn_from_baseline()
     reason = whole._stop_for(raised.value, Audit(project="shop")).reason
@@ -124,9 +122,8 @@ def test_a_hang_names_the_setting_of_a_recognised_caller(image, command, variabl
     assert (result.findings[-1] is finding) == (software == "nginx")
 
 
-def test_a_copy_with_a_fault_that_could_not_be_reverted_is_not_played_on_again(monkeypatch):
-    damaged = []
-    monkeypatch.setattr("chaos.audit.auditing.auditor.Auditor.repair", lambda self, _: damaged.append(self._damaged))
-    held = Observation(trouble="db has ended, but /dev/loop7 is still mounted", has_left_a_fault=True)
-    assert audited(CRASH, held, seen()).verdict == "passed"
-    assert damaged == [False, True]
+def test_a_copy_with_a_fault_that_could_not_be_reverted_is_not_played_on_again():
+    plays = [Observation(trouble="db has ended, but /dev/loop7 is still mounted", has_left_a_fault=True), seen()]
+    left_when_spoilt = []
+    result = audit_of_series([CRASH], lambda *_: plays.pop(0), spoil=lambda: left_when_spoilt.append(len(plays)))
+    assert (result.verdict, left_when_spoilt) == ("passed", [1])

@@ -176,6 +176,30 @@ def test_a_write_of_many_round_trips_gets_a_fault_under_which_it_commits():
     assert audit_of(RESPONSE_LOST, twelve_round_trips).verdict == "passed"
 
 
+def test_a_second_play_that_could_not_have_enough_writes_is_not_begun():
+    layout = replace(LAYOUT, round_trips={("client", "db"): 60})
+    result = audited(RESPONSE_LOST, replace(showing(), exposures={"orders": Exposure(60, 0)}), layout=layout)
+    assert [gap.id for gap in result.gaps()] == [f"untested:{RESPONSE_LOST.name}"]
+
+
+@pytest.mark.parametrize(("round_trips", "commits"), [(2, None), (60, True)])
+def test_of_a_write_of_many_queries_only_the_commit_loses_its_response(round_trips, commits):
+    link = "client", "db"
+    layout = replace(with_a_journey(5), write_links={link}, round_trips={link: round_trips})
+    (experiment,) = [one for one in series(layout) if one.fault == "response-lost"]
+    assert playbook(experiment, layout, 10, 60)["method"][0]["with"].get("commits") is commits
+
+
+def test_where_no_commit_can_be_seen_all_responses_are_lost_instead():
+    played = []
+
+    def play(experiment, *_):
+        played.append(experiment.at_commits)
+        return seen(trouble="the fault is not-confirmed") if experiment.at_commits else exposing(orders=40)
+
+    assert (audit_of(RESPONSE_LOST._replace(at_commits=True), play).verdict, played) == ("passed", [True, False])
+
+
 def test_a_write_that_is_confirmed_while_the_disk_is_full_is_a_finding_of_its_own():
     experiments = [POWER_OFF, Experiment("disk-full", "db")]
     _, full = audit_of_series(experiments, lambda *_: showing("lost"), layout=WRITING).findings

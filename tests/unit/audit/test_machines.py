@@ -94,10 +94,10 @@ def test_removal_goes_on_after_a_failure_but_what_is_left_stays_confined(monkeyp
 
 @pytest.mark.parametrize("files", [1000, 300_000, sandbox.FILES_MAX])
 def test_a_disk_has_inodes_for_the_files_of_its_bind_mount_and_as_many_to_spare(monkeypatch, files):
-    monkeypatch.setattr(volumes, "entries", lambda _: range(files))
+    monkeypatch.setattr(volumes, "_wanted_entries", lambda *_: range(files))
     monkeypatch.setattr(volumes, "make_disks", lambda disks: {"0.img": disks[0]["size"]})
     monkeypatch.setattr(volumes, "while_mounted", Mock())
-    size = volumes.make_volume("0.img", sandbox.DISK_BYTES, "source", "")
+    size = volumes.make_volume("0.img", sandbox.DISK_BYTES, "source", [])
     assert size // 16384 - files >= 131_072
     assert (size == sandbox.DISK_BYTES) == (files == 1000)
 

@@ -135,11 +135,11 @@ def test_a_read_only_mount_is_copied_only_if_it_loses_something(checkout, tmp_pa
     ],
 )
 def test_only_the_named_paths_are_copied(folder, tmp_path, only, copied):
-    copy_tree(str(folder), str(copy := tmp_path / "copy"), "/nothing", only=only)
+    copy_tree(str(folder), str(copy := tmp_path / "copy"), only=only)
     assert (copy.is_dir(), sorted(str(path.relative_to(copy)) for path in copy.rglob("*"))) == (True, copied)
 
 
 @pytest.mark.parametrize(("only", "text"), [(None, "*.key"), ([], "")])
 def test_a_single_file_that_is_lost_is_copied_empty(folder, tmp_path, only, text):
-    copy_tree(str(folder / "token"), str(tmp_path / "copy"), "/nothing", only=only)
+    copy_tree(str(folder / "token"), str(tmp_path / "copy"), only=only)
     assert (tmp_path / "copy").read_text() == text

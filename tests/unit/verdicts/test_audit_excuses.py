@@ -290,6 +290,8 @@ def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(
     assert outcome(audited(CRASH, exited, turns=shared)) == ("failed", ["down:db"], set())
     assert outcome(audited(CRASH, stuck, stuck, turns=shared)) == ("failed", ["recovery:db"], set())
     assert outcome(audited(CRASH, replace(stuck, host=QUIET), turns=shared)) == ("failed", ["recovery:db"], set())
+    with_room_again = replace(stuck, host=CROWDED._replace(crowded_at_the_end=False))
+    assert outcome(audited(CRASH, with_room_again, turns=shared)) == ("failed", ["recovery:db"], set())
     lost = seen(writes=Writes(9, 1, None), host=CROWDED)
     assert outcome(audited(CUT_POWER, lost, turns=shared)) == ("failed", ["loss:db"], set())
 
@@ -308,6 +310,8 @@ def test_a_refusal_is_the_audits_own_doing_unless_a_new_copy_shows_it_too(error)
     refused = seen(ERROR, (0.01, error))
     assert outcome(audited(CRASH, refused, seen())) == ("passed", [], {"rate-limit"})
     assert outcome(audited(CRASH, refused, replace(refused, is_first=True)))[:2] == ("failed", ["recovery:db"])
+    on_a_clone = replace(refused, is_first=True, is_on_a_clone=True)
+    assert outcome(audited(CRASH, on_a_clone, seen())) == ("passed", [], {"rate-limit"})
     broken = seen(ERROR, (0.01, "login: POST /login: HTTP 500"))
     assert outcome(audited(CRASH, broken)) == ("failed", ["recovery:db"], set())
 

@@ -10,10 +10,11 @@ import fcntl
 import os
 import shutil
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
+from pathlib import PurePath
 
-from chaos.machines.agent.hostops import make_disks, op, wait_unmounted
+from chaos.machines.agent.hostops import attach_loop, make_disks, op, wait_unmounted
 from chaos.machines.agent.targetops.disks import while_mounted
 from chaos.machines.agent.targetops.inside import libc
 
@@ -37,10 +38,13 @@ def entries(
 
 
 @op
-def survey_tree(root: str, files_max: int) -> dict[str, object]:
-    """Count ``files`` and ``bytes``, and name a ``special`` one: a socket, pipe, device or mount point."""
+def survey_tree(root: str, files_max: int, leave_out: Collection[str] = ()) -> dict[str, object]:
+    """Count ``files`` and ``bytes``, and name a ``special`` one: a socket, pipe, device or mount point.
+
+    The content of the directories in ``leave_out`` does not count.
+    """
     files, size, special, device = 0, 0, "", None
-    for path, found in entries(root):
+    for path, found in _wanted_entries(root, leave_out, None):
         device = device or found.st_dev
         files, size = files + 1, size + found.st_size
         ordinary = stat.S_IFMT(found.st_mode) in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
@@ -79,14 +83,17 @@ def _begins_with(path: str, header: bytes) -> bool:
 
 
 @op
-def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0, only: list[str] | None = None) -> None:
+def copy_tree(
+    source: str, target: str, leave_out: Collection[str] = (), timeout_s: float = 0.0, only: list[str] | None = None
+) -> None:
     """Copy files, directories and links with their owners, modes and times. ``timeout_s`` is for the caller.
 
+    The directories in ``leave_out`` are copied empty.
     ``only`` names the files and directories below ``source`` that are wanted. A single file is then copied empty.
     """
-    for path, found in _wanted_entries(source, only):
+    for path, found in list(_wanted_entries(source, leave_out, only)):
         copy, kind = target + path.removeprefix(source), stat.S_IFMT(found.st_mode)
-        if path.startswith(leave_out) or kind not in (stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK):
+        if kind not in (stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK):
             continue
         with suppress(FileNotFoundError):
             if kind == stat.S_IFDIR:
@@ -101,30 +108,40 @@ def copy_tree(source: str, target: str, leave_out: str, timeout_s: float = 0.0, 
         os.makedirs(target)  # as Docker does for a missing source
 
 
-def _wanted_entries(source: str, only: list[str] | None) -> list[tuple[str, os.stat_result]]:
-    """Those at and below the paths in ``only``, with the directories that lead there."""
-    if only is None:
-        return list(entries(source))
-    wanted = {os.path.join(source, path) for path in only}
+def _wanted_entries(
+    source: str, leave_out: Collection[str], only: list[str] | None
+) -> Iterator[tuple[str, os.stat_result]]:
+    """Those at and below the paths in ``only``, with the directories that lead there; none below ``leave_out``."""
+    wanted = {source} if only is None else {os.path.join(source, path) for path in only}
     on_the_way = {source}
-    for path in only:
+    for path in only or ():
         while path := os.path.dirname(path):
             on_the_way.add(os.path.join(source, path))
-    kept = []
-    for path, found in entries(source, lambda path, _: path in wanted or path in on_the_way):
-        if os.path.dirname(path) in wanted:
-            wanted.add(path)
-        if path in wanted or path in on_the_way:
-            kept.append((path, found))
-    return kept
+
+    def enters(path: str, found: os.stat_result) -> bool:
+        is_left_out = any(PurePath(path).is_relative_to(directory) for directory in leave_out)
+        return (path in wanted or path in on_the_way) and not is_left_out
+
+    for path, found in entries(source, enters):
+        if path in wanted or os.path.dirname(path) in wanted:
+            if stat.S_ISDIR(found.st_mode):
+                wanted.add(path)
+            yield path, found
+        elif path in on_the_way:
+            yield path, found
 
 
 @op
 def make_volume(
-    image: str, size: int, source: str, leave_out: str, timeout_s: float = 0.0, only: list[str] | None = None
+    image: str,
+    size: int,
+    source: str,
+    leave_out: Collection[str],
+    timeout_s: float = 0.0,
+    only: list[str] | None = None,
 ) -> str:
     """Make a file system that is empty, or a copy of ``source`` as by :func:`copy_tree`; return its loop device."""
-    files = sum(1 for _ in entries(source)) if source else 0
+    files = sum(1 for _ in _wanted_entries(source, leave_out, only)) if source else 0
     if files * BYTES_AN_INODE > size // 2:  # the copy would take most of the inodes, or more than there are
         size += files * BYTES_AN_INODE
     device: str = make_disks([{"image": image, "size": size, "owner": [0, 0]}])[image]
@@ -138,6 +155,13 @@ def make_volume(
 
     while_mounted(device, path, fill)
     return device
+
+
+@op
+def clone_volume(source: str, image: str, timeout_s: float = 0.0) -> str:
+    """Make a disk from the image of one that was unmounted cleanly; return its loop device."""
+    copy_sparse(source, image)
+    return attach_loop(image)
 
 
 @op

@@ -1,0 +1,101 @@
+"""Audits and a search, beside an earlier commit's: ``python -m benchmarks.audit [--peer COMMIT] [CASE...]``.
+
+Without a registry, first export the variables that ``python -m tests.e2e.audit.images`` prints.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from benchmarks.targets import ROOT, checkout_of
+
+WITHOUT_CLONES = "647d033a"
+"""The last commit that started every private copy from nothing."""
+SHOP = ROOT / "docs/examples/shop"
+LOAD = ("--journey=orders.yaml", "--openapi=openapi.yaml")
+IMAGES = {"PYTHON_IMAGE": "python:3.13-slim", "POSTGRES_IMAGE": "postgres:17", "REDIS_IMAGE": "redis:7"}
+
+Measure = Callable[[Path], tuple[float, str]]
+"""With the code of a checkout: the seconds, and what was found."""
+
+
+def _start(code: Path, project: Path, out: str, words: Sequence[str], **variables: str) -> subprocess.Popen[str]:
+    argv = [sys.executable, "-c", "from chaos.cli import main; main()", *words, f"--out={out}", "--json"]
+    env = IMAGES | os.environ | variables | {"PYTHONPATH": str(code)}
+    return subprocess.Popen(argv, cwd=project, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def _result(code: Path, project: Path, words: Sequence[str], **variables: str) -> tuple[float, Any]:
+    with tempfile.TemporaryDirectory() as out:
+        began_s = time.monotonic()
+        printed, said = _start(code, project, out, words, **variables).communicate()
+        if not printed:
+            sys.exit(said)
+        return time.monotonic() - began_s, json.loads(printed)
+
+
+def audit_of_the_shop(*words: str) -> Measure:
+    def measure(code: Path) -> tuple[float, str]:
+        took_s, result = _result(code, SHOP, ["audit", *words])
+        findings = " ".join(finding["id"] for finding in result["findings"])
+        return took_s, f"{result['verdict']} {findings}; {len(result['experiments'])} experiments"
+
+    return measure
+
+
+def until_the_first_experiment(code: Path) -> tuple[float, str]:
+    began_s, noticed = time.monotonic(), 0
+    with (
+        tempfile.TemporaryDirectory() as out,
+        _start(code, ROOT / "benchmarks/four_volumes", out, ["audit", "--journey=notes.yaml"]) as process,
+    ):
+        assert process.stderr is not None
+        for line in process.stderr:
+            noticed += "was seen by" in line
+            if line.startswith("[1 of "):
+                took_s = time.monotonic() - began_s
+                process.terminate()
+                process.communicate()
+                return took_s, f"{noticed} planted losses were seen"
+    sys.exit("the audit has ended before its first experiment")
+
+
+def shrinking(code: Path) -> tuple[float, str]:
+    words = ["explore", "--targets=targets.yaml", "--seed=1", "--repeat=0"]
+    _, record = _result(code, ROOT / "tests/e2e/search/postgresql", words, SYNCHRONOUS_COMMIT="off")
+    violation = record["violation"]
+    return violation["shrinking_s"], f"{violation['kind']}; {violation['shrinking_plays']} plays"
+
+
+CASES: dict[str, Measure] = {
+    "one-experiment": audit_of_the_shop(LOAD[0], "--only=power-off:db:writes"),
+    "four-volumes": until_the_first_experiment,
+    "shrinking": shrinking,
+    "repaired": audit_of_the_shop("compose.yaml", "repaired.yaml", *LOAD),
+    "flawed": audit_of_the_shop(*LOAD),
+}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)}; by default, all")
+    parser.add_argument("--peer", default=WITHOUT_CLONES, metavar="COMMIT")
+    options = parser.parse_args()
+    with checkout_of(options.peer) as earlier:
+        for case in options.cases or CASES:
+            for name, code in {options.peer: earlier, "this": ROOT}.items():
+                took_s, found = CASES[case](code)
+                print(f"{case:15} {name:9} {took_s:5.0f} s  {found}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

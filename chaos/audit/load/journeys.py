@@ -93,7 +93,6 @@ class Trials:
         """
         kept = {}
         for name, text in traffic.journeys.items():
-            self._sandbox.say(f"trying {name}")
             trial = Trial(name, file.parse(text, name, os.environ), self._sandbox.transport.site(self._orders))
             try:
                 trial.prove(partial(self._execute, traffic))

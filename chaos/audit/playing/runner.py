@@ -153,7 +153,8 @@ class Runner:
             return False
         startup = Startup(self.sandbox, self.layout, self.origin.services)
         startup.patience_s = usual_recovery_s(self.start_s)
-        if self.origin.is_proven:
+        # Only time shows that a service works which neither listens nor has a health check.
+        if self.origin.is_proven or all(one.port or one.has_health_check for one in self.layout.services.values()):
             startup.stable_s = 0.0
         try:
             self._reset(commands, template)

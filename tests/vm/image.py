@@ -58,6 +58,7 @@ def build(directory: Path) -> None:
     shutil.copytree(Path(__file__).with_name("files"), root, dirs_exist_ok=True)
     for name in ("service.py", "store_client.py"):
         shutil.copy(ROOT / "tests/integration/hosts" / name, root / "srv")
+    shutil.copy(ROOT / "tests/e2e/audit/weighed.py", root / "srv")
     run("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", directory / "key")
     shutil.copy(directory / "key.pub", root / "etc/ssh/authorized_keys")
     (directory / "known_hosts").write_text(f"guest {(root / 'etc/ssh/ssh_host_ed25519_key.pub').read_text()}")

@@ -25,14 +25,17 @@ Period = tuple[float, float]
 def has_lost_time(sample: HostSample) -> bool:
     """Whether the run waited for a core while other processes, or the hypervisor, had it.
 
-    A run that waits for its own threads, as a system does that spins, has had most of the time itself.
+    A system that starves itself has had more time than all the others, and would wait even with the whole machine.
     """
     if sample.other + sample.steal <= SHARE_MAX:
         return False
     if sample.waited is None:
         return True
+    had = sample.own + sample.unattributed
+    if had > sample.other + sample.steal and sample.waited > 1:
+        return False
     lost = min(sample.waited, sample.other) + sample.steal
-    return lost > LOST_SHARE_MAX * (lost + sample.own + sample.unattributed)
+    return lost > LOST_SHARE_MAX * (lost + had)
 
 
 class HostPressure:

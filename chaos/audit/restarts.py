@@ -72,6 +72,7 @@ class Restarts:
         for place in places:
             users.update(use.service for use in storage.sharers(*place))
             volumes.update(storage.disks_at(*place))
+        users |= {owner for sidecar, owner in self._sandbox.project.sidecars().items() if sidecar in users}
         with self._stopped([sorted(users & self._layout.services.keys())]):
             for volume in volumes:
                 work(volume)
@@ -93,7 +94,7 @@ class Restarts:
                 self._sandbox.stop_containers(wave)
             yield
             for services, wave in zip(waves, containers, strict=True):
-                for container in self._sandbox.with_sidecars(wave):
+                for container in wave:
                     self._sandbox.start(container)
                 if troubles := self.troubles(services, self._patience_s, awaits_starts=True):
                     raise NotRestarted(f"after a restart, {_in_words(troubles)}")
@@ -103,7 +104,8 @@ class Restarts:
     def _containers(self, services: Collection[str]) -> list[Container]:
         """The engine gives out the lowest free address, so in this order each is likely to get its own back."""
         containers = self._sandbox.containers_of(services)
-        return sorted(containers, key=lambda container: [part.zfill(3) for part in container.address.split(".")])
+        containers.sort(key=lambda container: [part.zfill(3) for part in container.address.split(".")])
+        return containers + self._sandbox.sidecars_of(containers)
 
     def troubles(
         self, services: Collection[str], patience_s: float, *, awaits_starts: bool = False

@@ -116,7 +116,7 @@ def machine() -> Iterator[Diagnosis]:
 
 def cpu_weight() -> Iterator[Diagnosis]:
     """Check whether a run can take the CPU that it needs on a busy machine."""
-    why, fix = obstacles.obstacle() or ("", "")
+    why, fix = obstacles.prospect().obstacle or ("", "")
     found = "a run can take one"
     if why:
         found = f"a busy machine may spoil a run, because {why}" + (f"; {fix}" if fix else "")

@@ -10,7 +10,7 @@ import contextlib
 import os
 import re
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -25,14 +25,12 @@ PROC = Path("/proc")
 ENGINE = ("docker", "containerd", "runc", "crun", "conmon", "fuse-overlayfs", "rootlesskit", "slirp4netns")
 CONTROL_PLANE = ("kube", "k3s", "etcd", "crio")
 """Name prefixes of the processes of a container engine, and of Kubernetes."""
-COPY_MARK = b"/blackstart-bs"
-"""The beginning of a file's name that every container of a private copy mounts."""
 KERNEL_THREAD = 0x00200000
 """``PF_KTHREAD`` among a process's flags."""
 _CONTAINER = re.compile(rb"[0-9a-f]{64}")
 
 Owner = Literal["own", "other", "unattributed"]
-Unmarked = Literal["nowhere", "copies", "containers", "pods", "anywhere"]
+Unmarked = Literal["nowhere", "containers", "pods", "anywhere"]
 """Where a system may have processes that neither descend from the controller nor bear the cluster's id."""
 
 
@@ -62,9 +60,13 @@ class Ticks(NamedTuple):
 
 
 class CpuAccounting:
-    """Splits the host's CPU time between this run (process ``controller``, cluster id ``mark``) and all others."""
+    """Splits the host's CPU time between this run (process ``controller``, cluster id ``mark``, private
+    ``copies``) and all others."""
 
-    def __init__(self, controller: int, mark: str, unmarked: Unmarked, proc: Path = PROC) -> None:
+    def __init__(
+        self, controller: int, mark: str, unmarked: Unmarked, proc: Path = PROC, copies: Collection[str] = ()
+    ) -> None:
+        self._copies = copies
         self._controller, self._mark, self._unmarked, self._proc = controller, mark.encode(), unmarked, proc
         self._owners: dict[tuple[int, int, str], Owner] = {}
         self._parents_of_own: set[int] = set()
@@ -98,7 +100,10 @@ class CpuAccounting:
         for _, owner, count in counted.values():
             ticks[owner] += count
         busy = user + nice + system + irq + softirq
-        waited_s = self._run_delay.read_s(pid for pid, (_, owner, _) in counted.items() if owner == "own")
+        # Where the system's processes cannot be told from others, all of these may have waited for the run.
+        waiters = ("own",) if self._unmarked == "nowhere" else ("own", "unattributed")
+        pids = [pid for pid, (process, owner, _) in counted.items() if owner in waiters and not process.kernel]
+        waited_s = self._run_delay.read_s(pids)
         waited = None if waited_s is None else waited_s * os.sysconf("SC_CLK_TCK")
         return Ticks(busy + idle + iowait + steal, busy, steal, ticks["own"], ticks["other"], waited)
 
@@ -136,8 +141,8 @@ class CpuAccounting:
         mounts = self._read(process.pid, "mountinfo") if contained else b""
         if self._mark in cgroup + self._read(process.pid, "cmdline") + mounts:
             return "own"
-        if COPY_MARK in mounts:  # whichever audit it belongs to
-            return "own" if self._unmarked == "copies" else "unattributed"
+        if any(copy.encode() in mounts for copy in list(self._copies)):
+            return "own"
         if self._unmarked == "anywhere" or (contained and self._unmarked in ("containers", "pods")):
             return "unattributed"
         if self._unmarked == "pods" and process.name.startswith(CONTROL_PLANE):
@@ -185,14 +190,16 @@ def sample_between(before: Ticks, after: Ticks, begin_s: float, end_s: float) ->
 
 
 @contextlib.contextmanager
-def host_sampled(path: Path, now: Callable[[], float], mark: str, unmarked: Unmarked) -> Iterator[None]:
+def host_sampled(
+    path: Path, now: Callable[[], float], mark: str, unmarked: Unmarked, copies: Collection[str] = ()
+) -> Iterator[None]:
     """Append a sample of the host's CPU usage to ``path`` every second until the block ends."""
     if not (PROC / "stat").exists():
         yield
         return
 
     def run(closing: threading.Event) -> None:
-        accounting = CpuAccounting(os.getpid(), mark, unmarked)
+        accounting = CpuAccounting(os.getpid(), mark, unmarked, copies=copies)
         begin_s, before = now(), accounting.read()
         # A full disk ends the run through its event log; samples that are missing excuse no failure.
         with contextlib.suppress(OSError), path.open("ab", buffering=0) as file:

@@ -148,6 +148,9 @@ class Method:
 
     def _carry_out(self, action: Planned, began: float) -> Work:
         moved_s = yield from self.pause.until(began + action.start_s)
+        if delay_s := (yield from self._await_overruns(action)):
+            began += delay_s
+            moved_s = yield from self.pause.until(began + action.start_s)
         if action.kind == "human":
             self._ask_person(action)
             return
@@ -165,7 +168,22 @@ class Method:
                     return
                 self.emit("note", text=f"'{action.name}' is due all the same: {why}")
             began += self.clock.now() - due_s
-        yield from self._strike(action, began, moved_s)
+        yield from self._strike(action, began, moved_s, delay_s)
+
+    def _await_overruns(self, action: Planned) -> Generator[float, None, float]:
+        """By how much the faults that were planned to end before an action begins will end later, once they are in."""
+        ended = [one for one in self.plan.actions if one.start_s < one.end_s <= action.start_s]
+        earlier = [one.number for one in ended if self._has_fixed_time(one)]
+        while any(number not in self._overruns_s and number not in self.finished for number in earlier):
+            yield self.clock.now() + MOMENT_POLL_S
+        overrun_s = max((self._overruns_s.get(number, 0.0) for number in earlier), default=0.0)
+        return overrun_s if overrun_s > OVERRUN_MIN_S else 0.0
+
+    def _has_fixed_time(self, action: Planned) -> bool:
+        """Whether an action is a fault that waits for nothing."""
+        if action.kind == "human" or action.kind in self.procedures:
+            return False
+        return not (patience_of(action, self.playbook) or moment_of(self.playbook.method[action.number]))
 
     def _await_moment(self, action: Planned, moment: Moment) -> Generator[float, None, bool]:
         assert self.watch_for is not None  # or the plan would have been refused
@@ -182,10 +200,9 @@ class Method:
         self._event(action, "skipped", why)
         self.finished.add(action.number)
 
-    def _strike(self, action: Planned, began: float, moved_s: float) -> Work:
+    def _strike(self, action: Planned, began: float, moved_s: float, delay_s: float) -> Work:
         """Inject a fault as soon as there is room for it, and the leader that it aims at. Hold it, and revert it."""
         patience_s = patience_of(action, self.playbook)
-        yield from self._keep_distance(action, began + moved_s + action.start_s)
         while True:
             try:
                 with self._turn:
@@ -195,8 +212,7 @@ class Method:
                     self._wait_for_power(action)
                     standing = self._inject_optional(action) if action.optional else self.inject(action, _id(action))
                     injected_s = self.clock.now()
-                    if not patience_s:  # one that may wait was never planned to end before another
-                        self._overruns_s[action.number] = injected_s - (began + moved_s + action.start_s)
+                    self._overruns_s[action.number] = delay_s + injected_s - (began + moved_s + action.start_s)
                     if action.optional:  # nobody has planned that the next fault leaves this one time to be seen
                         self.verify(standing)
                 break
@@ -224,16 +240,6 @@ class Method:
         elif not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield from self._hold(action, end)
         self._heal(action.number)
-
-    def _keep_distance(self, action: Planned, planned_s: float) -> Work:
-        """Wait for as long as the faults that were planned to end before this one begins have overrun."""
-        earlier = [one.number for one in self.plan.actions if one.start_s < one.end_s <= action.start_s]
-        while True:
-            with self._turn:  # an injection may be under way
-                due_s = planned_s + max((self._overruns_s.get(number, 0.0) for number in earlier), default=0.0)
-            if self.clock.now() >= due_s - OVERRUN_MIN_S:
-                return
-            yield due_s
 
     def _inject_optional(self, planned: Planned) -> ActiveFault:
         """Inject a fault into nodes that have no other. Raises :class:`BeyondBudget` if that is not possible now."""

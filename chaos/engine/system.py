@@ -287,6 +287,8 @@ class About:
     """Sentences on what the playbook asks for and this system cannot play, for the same list."""
     in_process: bool = False
     """Whether its nodes are part of this process, so that its faults can harm nothing else."""
+    copies: Collection[str] = ()
+    """The ids of the private copies of the command that plays it, which may become more."""
 
 
 class RunRecords(NamedTuple):

@@ -85,7 +85,7 @@ class Access:
 
     def host_sampled(self, path: Path, now: Callable[[], float], about: About) -> AbstractContextManager[None]:
         """Within the block, record in a file who uses the processors of the controller's machine."""
-        return host_sampled(path, now, about.cluster, about.unmarked)
+        return host_sampled(path, now, about.cluster, about.unmarked, about.copies)
 
 
 REAL = Access()

@@ -98,6 +98,9 @@ class JourneyLoad(CustomLoad):
     It proves the journeys before the load begins, and has every write read again at the end.
     """
 
+    is_set_up = False
+    """Whether the first proof can do without the commands of the setup."""
+
     def __init__(
         self,
         own: OwnLoad,
@@ -166,8 +169,9 @@ class JourneyLoad(CustomLoad):
             host += " on the private copy"
         self._emit("note", text=f"trying {', '.join(sources)}: it writes to {host}")
         failures: list[str] = []
-        for source in sources:
-            failures += run_commands(self._files[source], partial(execute_on, self._cluster))
+        if again or not self.is_set_up:
+            for source in sources:
+                failures += run_commands(self._files[source], partial(execute_on, self._cluster))
         # In a zone, because the host may have a name that only the system's own network knows.
         zone = self._orders.zones[0]
         of_the_load = self._orders

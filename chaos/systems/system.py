@@ -51,7 +51,7 @@ ONE_MACHINE = "All containers ran on one machine: they shared its kernel, its cl
 def _unmarked(targets: TargetFile, record: TargetRecord, *, on_copy: bool) -> Unmarked:
     """Where on this machine the nodes may have processes."""
     if on_copy:
-        return "copies"
+        return "nowhere"  # each of its containers mounts a file with the id of the copy
     if record.engine:
         return "containers"
     return "pods" if targets.kubernetes else "anywhere"
@@ -84,6 +84,8 @@ class ExternalSystem(InstrumentedSystem):
         self.scheduler = Threads(self.clock, stop)
         self.restart_callers: Callable[[], None] | None = None
         """Set for a private copy. Raises :class:`~loadgen.journey.verification.NotRestarted`."""
+        self.is_set_up = False
+        """Set for a private copy on which the commands of the journeys' setup have been run."""
         self.rehearsals: dict[str, JudgingProcedure] = {}
         """Set for a private copy, by the kind of action."""
         self._password = password
@@ -175,7 +177,9 @@ class ExternalSystem(InstrumentedSystem):
                 own, self.machine, self.prepared, self.records, self.about.promises, self._password, launch
             )
         restart = self._restart_unwatched if self.restart_callers else None
-        return JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart, launch)
+        load = JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart, launch)
+        load.is_set_up = self.is_set_up
+        return load
 
     def _restart_unwatched(self) -> None:
         """The recovery is judged as it is now, since a restart mends much."""

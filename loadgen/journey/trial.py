@@ -33,6 +33,7 @@ class Trial:
         self.terms = terms_of(source, file)
         self.setup_failures: list[str] = []
         self.has_one_session = False
+        self.has_commands = any(step.command for step in file.journey.setup)
         self._file = file
         self._site = site
         self._say = say

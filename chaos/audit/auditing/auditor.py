@@ -31,7 +31,7 @@ from chaos.audit.judging.suspects import Suspect, loss_id
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S, duration_s
-from chaos.audit.planning.series import LOST_PERCENT, REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
+from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
 from chaos.audit.playing.runner import Runner
 from reports.audit.result import Audit, Finding, Untested
 from reports.phrases import listed
@@ -165,7 +165,7 @@ class Auditor:
                 return plays
             # As with TLS, which hides the commits.
             self._runner.sandbox.say(f"playing {experiment.name} on all responses: {plays[-1].trouble}")
-            experiment = experiment._replace(at_commits=False, lost_percent=LOST_PERCENT)
+            experiment = experiment.on_all_responses()
         return self._play(experiment, self._first_wait_s(experiment))
 
     def _further_play(self, examined: Examined) -> FurtherPlay | None:
@@ -179,7 +179,7 @@ class Auditor:
             if longer := with_enough_writes(latest, round_trips):
                 return FurtherPlay("more writes", longer, why)
         if latest.doubt and needs_replay_for_doubt(plays):
-            return FurtherPlay("recovery", _without_more_writes(latest.experiment, first), latest.doubt.why)
+            return FurtherPlay("recovery", latest.experiment, latest.doubt.why)
         if not examined.was_replayed_for_writes and (why := unchecked_writes(plays)):
             return FurtherPlay("checked writes", first, why)
         return None
@@ -194,9 +194,10 @@ class Auditor:
     def _confirm_suspects(self, plays: list[Analysis]) -> None:
         """Add further plays, as long as one can confirm or clear a suspect."""
         name = plays[0].experiment.name
-        while self._has_time() and (suspects := [record.best.suspect for record in self._unsettled(plays)]):
-            self._runner.sandbox.say(f"playing {name} again, to confirm {listed([one.id for one in suspects])}")
-            plays += self._replay(plays, suspects)
+        while self._turns.has_time() and (records := self._unsettled(plays)):
+            ids = [record.best.suspect.id for record in records]
+            self._runner.sandbox.say(f"playing {name} again, to confirm {listed(ids)}")
+            plays += self._replay(plays, records)
 
     def _examine_alerts(self, experiment: Experiment) -> None:
         """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
@@ -317,9 +318,12 @@ class Auditor:
             excused += analysis.excused
             if not analysis.trouble:
                 break
-            if analysis.is_refused:
-                self._runner.origin.give_up()  # what the load has used up may be counted in the template's data
-            if attempt > 0 or follows_writes:
+            seen = analysis.seen
+            # What the load has used up may be counted in the template's data, and no proof tries a locustfile.
+            doubts_clones = analysis.is_refused or (seen.has_not_begun and seen.is_first and seen.is_on_a_clone)
+            if doubts_clones:
+                self._runner.origin.give_up()
+            if attempt > 0 or follows_writes or (doubts_clones and seen.is_first):
                 self._runner.spoil()
             if not self._has_time():
                 break
@@ -373,9 +377,11 @@ class Auditor:
         self._unverified |= experiment.writes
         return analysis
 
-    def _replay(self, plays: Sequence[Analysis], suspects: Sequence[Suspect]) -> list[Analysis]:
+    def _replay(self, plays: Sequence[Analysis], records: Sequence[Record]) -> list[Analysis]:
         """Play again, and for long enough if a play was too short for a suspect."""
-        experiment = _without_more_writes(plays[-1].experiment, plays[0].experiment)
+        experiment, suspects = plays[-1].experiment, [record.best.suspect for record in records]
+        if experiment.fault == "response-lost":  # it may last minutes, so no longer than it took to raise them all
+            experiment = max((record.sightings[0].play for record in records), key=plays.index).experiment
         too_short = [suspect for suspect in suspects if not suspect.conclusive]
         if any(suspect.kind == "hang" for suspect in too_short):
             experiment = experiment._replace(longer_s=experiment.longer_s + self._runner.timeout_s)
@@ -430,8 +436,3 @@ class Auditor:
             connect(sandbox, name, store).sync_every_write()
         # A new connection, because some settings apply only to later sessions.
         return not connect(sandbox, name, store).persistence().unsafe
-
-
-def _without_more_writes(latest: Experiment, first: Experiment) -> Experiment:
-    """The experiment to repeat. Only a duplicate needs responses to be lost for long, and one sighting proves that."""
-    return first if first.fault == "response-lost" else latest

@@ -14,7 +14,7 @@ from chaos.audit.playing.runner import Runner
 from reports.rundir.clock import boot_s
 
 FURTHER_PLAYS_S = 240.0
-"""Without a budget, the plays that only close gaps end so long after the first of them has begun."""
+"""Without a budget, the plays that only close gaps end so long after the last first play."""
 
 
 class Series:
@@ -50,18 +50,21 @@ class Series:
                 self._with_gaps.append(examined)
             self._estimates.add(experiment, boot_s() - began_s)
             self.queue.end(experiment)
-        while not stop.requested and (examined := self._take_one_with_a_gap(runner.times)) is not None:
-            auditor.close_gaps(examined, self._until_s)
+        while not stop.requested and (examined := self._take_one_with_a_gap()) is not None:
+            auditor.close_gaps(examined, self._end_of_further_plays_s(runner.times))
 
-    def _take_one_with_a_gap(self, times: Times) -> Examined | None:
+    def _take_one_with_a_gap(self) -> Examined | None:
         with self._lock:
-            if not self._with_gaps:
-                return None
+            return self._with_gaps.pop(0) if self._with_gaps else None
+
+    def _end_of_further_plays_s(self, times: Times) -> float:
+        """While other copies are at their first plays, further ones cost nothing."""
+        with self._lock:
+            until_s = boot_s() + FURTHER_PLAYS_S if self._until_s == math.inf else self._until_s
             if not self.queue.playing():
                 times.begin("further plays")
-            if self._until_s == math.inf:
-                self._until_s = boot_s() + FURTHER_PLAYS_S
-            return self._with_gaps.pop(0)
+                self._until_s = until_s
+            return until_s
 
     def settle_the_rest(self, runner: Runner) -> None:
         """After an interruption, add to the result what was waiting for further plays."""

@@ -54,6 +54,7 @@ def try_restart(runner: Runner) -> list[Gap]:
     if not runner.layout.callers_and_caches:
         return []
     runner.make_usable()
+    runner.is_fresh = False
     runner.sandbox.say("reading the journeys' writes after a restart of callers and caches, without a fault")
     if _writes_outlast_restart(runner):
         return []

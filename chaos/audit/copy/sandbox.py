@@ -68,6 +68,8 @@ class Sandbox(ABC):
         self.older: Release | None = None
         self.stops: dict[str, bool] = {}
         """By service that was told to stop, whether it ever had to be killed."""
+        self.is_set_up = False
+        """Whether the commands of the journeys' setup have been run on its data."""
         self.reset_wall_s = 0.0
         """When its data was last made anew. A file that is older has come from an image or from the project."""
 
@@ -97,6 +99,7 @@ class Sandbox(ABC):
         ``commands``."""
         self._make_anew(commands, template, keeps_backup=keeps_backup)
         self.reset_wall_s = timekeeping.wall_s() if template is None else template.reset_wall_s
+        self.is_set_up = template is not None
 
     @abstractmethod
     def _make_anew(
@@ -121,7 +124,7 @@ class Sandbox(ABC):
 
     def stop_containers(self, containers: Collection[Container]) -> set[str]:
         """Stop containers and their sidecars as Docker does. Returns the services that had to be killed."""
-        running = [container for container in self.with_sidecars(containers) if container.is_running]
+        running = [container for container in containers if container.is_running] + self.sidecars_of(containers)
         killed = {container.service for container in self._stop_or_kill(running)}
         for name in {container.service for container in running}:
             self.stops[name] = self.stops.get(name, False) or name in killed
@@ -132,14 +135,13 @@ class Sandbox(ABC):
         """Stop running containers at once. Returns those that had to be killed."""
 
     @abstractmethod
-    def remove_containers(self, containers: Collection[Container]) -> None:
-        """Remove containers and their sidecars."""
+    def remove_containers(self, containers: Collection[Container]) -> None: ...
 
-    def with_sidecars(self, containers: Collection[Container]) -> list[Container]:
-        """Some containers, and those whose network would end with theirs."""
+    def sidecars_of(self, containers: Collection[Container]) -> list[Container]:
+        """The other running containers whose network would end with these."""
         services = {container.service for container in containers}
         sidecars = set(self.project.sidecars_of(services)) - services
-        return [*containers, *self.containers_of(sidecars)] if sidecars else list(containers)
+        return [one for one in self.containers_of(sidecars) if one.is_running] if sidecars else []
 
     # Containers and their health.
 

@@ -69,8 +69,7 @@ class Startup:
         is_first: bool = False,
     ) -> None:
         project = sandbox.project
-        wanted = project.services if services is None else {*services, *project.sidecars_of(services)}
-        self._services = [name for name in project.services if name in wanted]
+        self._services = [name for name in project.services if services is None or name in services]
         self._unprepared = [name for name in self._services if is_first and labels.first_start_command(project, name)]
         """Those whose command for a first start has not run yet."""
         self.waves: list[list[str]] = []

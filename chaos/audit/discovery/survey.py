@@ -107,7 +107,7 @@ class Discovery:
     def _services(self, wanted: Traffic) -> dict[str, Service]:
         """Those that keep running."""
         services = {name: self._service(name, containers) for name, containers in self._sandbox.running().items()}
-        sidecars = self._sandbox.project.sidecars()
+        sidecars = {sidecar: name for name, service in services.items() for sidecar in service.sidecars}
         self.gaps += [gaps.of_sidecar(name, owner) for name, owner in sidecars.items()]
         for name in sorted(self._sandbox.project.services.keys() - services.keys() - sidecars.keys()):
             last_lines = self._sandbox.output(name, LAST_LINES) if name in self._sandbox.containers() else ""
@@ -125,7 +125,7 @@ class Discovery:
         elif kind:
             self.gaps.append(Gap(f"writes:{name}", f"{name} has a data store's image, but does not listen"))
         software = software_in(self._sandbox.project.services[name].get("image", ""), container)
-        sidecars = tuple(self._sandbox.project.sidecars_of([name]))
+        sidecars = tuple(dict.fromkeys(one.service for one in self._sandbox.sidecars_of(containers)))
         return Service(len(containers), bool(container.health_check), port, store, software=software, sidecars=sidecars)
 
     def _kind_and_port(self, name: str, container: Container) -> tuple[str, int]:

@@ -427,7 +427,7 @@ class DockerSandbox(Sandbox):
         return list(itertools.compress(containers, kills))
 
     def remove_containers(self, containers: Collection[Container]) -> None:
-        for container in self.with_sidecars(containers):
+        for container in containers:
             engine.remove(self.api.remove_container, container.id, force=True, v=True)
 
     def _check_boot_mark(self) -> None:

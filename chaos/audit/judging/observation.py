@@ -119,6 +119,8 @@ class Exposure(NamedTuple):
     attempted: int
     stored: int
     """Whatever their answer."""
+    struck: int = 0
+    """Those that have failed, or have waited for as long as a lost response takes."""
 
 
 @dataclass
@@ -128,6 +130,8 @@ class Observation:
     run: str = ""
     trouble: str = ""
     """Why it proves nothing."""
+    has_not_begun: bool = False
+    """Whether the copy or its load did not work even before the fault."""
     has_left_a_fault: bool = False
     """Whether Blackstart has failed to revert a fault, as when something holds a disk. The copy then has it still."""
     is_first: bool = False

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from blackstart.excuses import Excused
 from chaos.audit.judging import excuses
 from chaos.audit.judging.analysis import Analysis
+from chaos.audit.judging.observation import Exposure
 from chaos.audit.judging.suspects import FACTS, Suspect
 from chaos.audit.planning.series import LOST_PERCENT, Experiment
 from reports.audit.result import Untested
@@ -125,7 +126,7 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
     for play in plays:
         if not (play.trouble or play.unchecked_writes):
             for journey, exposure in play.seen.exposures.items():
-                exposed[journey] += exposure.stored * play.experiment.lost_percent // LOST_PERCENT
+                exposed[journey] += _exposed_writes(play.experiment, exposure)
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
             shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
@@ -133,6 +134,14 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
                 return f"too few writes of {journey} got as far as their commit, even when fewer responses were lost"
             return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
     return ""
+
+
+def _exposed_writes(experiment: Experiment, exposure: Exposure) -> int:
+    """Their number at the usual share of lost responses."""
+    hits = exposure.stored * experiment.lost_percent
+    if experiment.at_commits:  # a commit within a query's function is not seen, while others confirm the fault
+        hits = min(hits, 100 * exposure.struck)
+    return hits // LOST_PERCENT
 
 
 def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
@@ -143,7 +152,9 @@ def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
     response with p = 1 / n.
     """
     seen, experiment, (least_s, most_s) = play.seen, play.experiment, LONGER_FAULT_S
-    attempted, stored = min(seen.exposures.values(), key=attrgetter("stored"), default=(0, 0))
+    attempted, stored, struck = min(seen.exposures.values(), key=attrgetter("stored"), default=Exposure(0, 0))
+    if experiment.at_commits and stored and not struck:
+        return experiment.on_all_responses()
     if not attempted:
         return experiment._replace(longer_s=least_s)
     percent, stored_share = experiment.lost_percent, max(stored, 0.5) / attempted

@@ -95,7 +95,7 @@ class Trials:
         for name, text in traffic.journeys.items():
             trial = Trial(name, file.parse(text, name, os.environ), self._sandbox.transport.site(self._orders))
             try:
-                trial.prove(partial(self._execute, traffic))
+                self._prove(trial, traffic)
             except Doubled as why:
                 raise DoublesWrites(str(why)) from None
             except Unproven as why:
@@ -113,7 +113,21 @@ class Trials:
                 gaps.append(Gap(f"sessions:{name}", f"{name}: {ONE_SESSION}", is_optional=True))
             kept[name] = text
             self.journeys.append(trial)
+        self._sandbox.is_set_up |= bool(kept)
         return replace(traffic, journeys=kept, host=traffic.host if kept else "")
+
+    def _prove(self, trial: Trial, traffic: Traffic) -> None:
+        """A setup's commands may take long, as when they boot a framework, so they are run again only if needed."""
+        if self._sandbox.is_set_up and trial.has_commands:
+            try:
+                trial.prove(None)
+            except Doubled:
+                raise
+            except Unproven:
+                trial.setup_failures.clear()
+            else:
+                return
+        trial.prove(partial(self._execute, traffic))
 
     def signed_in(self, traffic: Traffic, urls: Collection[str]) -> Traffic:
         """The traffic with those of some URLs that work in a journey's session. That journey becomes its first."""

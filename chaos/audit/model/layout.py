@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -228,6 +228,10 @@ class Layout:
     def usual_s(self) -> dict[str, float]:
         """The median latency of each route that works without a fault."""
         return {route: percentile_s(requests, 0.5) for route, requests in self.baseline.items()}
+
+    def sidecars_of(self, services: Collection[str]) -> list[str]:
+        """The services that keep running in the networks of some others."""
+        return [sidecar for name in services if name in self.services for sidecar in self.services[name].sidecars]
 
     def reached(self) -> set[str]:
         """The services that the load's requests depend on."""

@@ -115,7 +115,7 @@ def of_exited(name: str, last_lines: str = "", *, publishes: bool) -> Gap:
 
 def of_sidecar(name: str, owner: str) -> Gap:
     why = f"{name} shares the network of {owner}, so it gets no faults of its own, and its calls count as {owner}'s"
-    return Gap(name, why, _on_process(name))
+    return Gap(name, why, [RECREATE, *_on_process(name), *on_volume(name)])
 
 
 def of_health(name: str) -> Gap:

@@ -97,6 +97,9 @@ class Experiment(NamedTuple):
             title += " and it is then restarted"
         return title
 
+    def on_all_responses(self) -> Experiment:
+        return self._replace(at_commits=False, lost_percent=LOST_PERCENT)
+
     def matches(self, pattern: str) -> bool:
         """Whether a pattern of ``--only`` selects this experiment."""
         names = (self.name, self.fault, self.service, self._suffix)

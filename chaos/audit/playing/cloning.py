@@ -15,6 +15,8 @@ from chaos.audit.copy.sandbox import Sandbox, Template
 class Origin:
     """What all private copies of one command start from: a template, or else nothing."""
 
+    copies: set[str] = field(default_factory=set)
+    """The ids of all these copies."""
     template: Template | None = None
     services: set[str] = field(default_factory=set)
     """Those that a clone starts. The jobs have left their work in the template."""

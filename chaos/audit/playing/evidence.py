@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import os
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from operator import attrgetter
 from statistics import fmean
@@ -14,9 +15,11 @@ from chaos.audit.judging.observation import Exposure, Host, Observation, Service
 from chaos.audit.model.layout import Layout, role_of
 from chaos.audit.planning.playbooks import SLOWING, WRITABLE
 from chaos.engine.game import GameDay
+from chaos.machines.agent.targetops.interception import RESET_AFTER_S
 from chaos.systems.aftermath import RECOVERED
 from chaos.systems.troubles import Cause, LoadFails, Trouble
 from loadgen.journey.visitor import writes_in
+from loadgen.workloads.journey import Written
 from reports.audit.result import Writes
 from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.evidence import History
@@ -37,6 +40,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.cores = processors() * fmean([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
     load = [operation for operation in evidence.load if operation.op == REQUEST]
     seen.requests = requests_by_route(load, evidence.start_ns, redact)
+    seen.has_not_begun = game.deviation is not None
     seen.journey_error = redact(_journey_error(game, evidence.history))
     if trouble := _why_it_proves_nothing(game, verdict, evidence):
         seen.trouble = redact(trouble)
@@ -78,13 +82,23 @@ def exposures_in(history: History, journeys: Collection[str], start_s: float, en
     show a duplicate: the others failed before their commit, or cannot be counted."""
     lists = (one for one in history.operations if one.op == QUERY and one.outcome == "ok")
     listed = {one.key for one in lists if one.observed != "0"}
-    operations = (one for one in history.operations if start_s <= (one.invoked_ns - history.start_ns) / 1e9 < end_s)
-    writes = writes_in(operations)
-    attempted = Counter(written.terms.source for written in writes)
-    stored = Counter(written.terms.source for written in writes if written.value in listed)
-    # An update that is done twice leaves no second copy.
-    updates = {written.terms.source for written in writes_in(history.operations) if written.terms.updates}
-    return {journey: Exposure(attempted[journey], stored[journey]) for journey in journeys if journey not in updates}
+    all_writes = writes_in(history.operations)
+    began_s, ended_s = (history.start_ns / 1e9 + time_s for time_s in (start_s, end_s))
+    exposures = {}
+    for journey in journeys:
+        writes = [written for written in all_writes if written.terms.source == journey]
+        if any(written.terms.updates for written in writes):
+            continue  # an update that is done twice leaves no second copy
+        during = [written for written in writes if began_s <= written.sent_s < ended_s]
+        stored = sum(written.value in listed for written in during)
+        usual_s = min(map(_took_s, writes), default=0.0)
+        struck = sum(_took_s(written) >= usual_s + RESET_AFTER_S for written in during)
+        exposures[journey] = Exposure(len(during), stored, struck)
+    return exposures
+
+
+def _took_s(written: Written) -> float:
+    return math.inf if written.acknowledged_s is None else written.acknowledged_s - written.sent_s
 
 
 def processors() -> int:

@@ -89,7 +89,7 @@ class Runner:
         self.layout = Layout({}, Traffic())
         """From discovery, on this copy or another."""
         self._waves: list[list[str]] = []
-        self.origin = Origin()
+        self.origin = Origin(copies={sandbox.id}, is_given_up=newer is not None)
         self.times = Times()
         self.start_s = 0.0
         """How long the copy's latest start from nothing took."""
@@ -104,6 +104,7 @@ class Runner:
         """A runner of another copy of the same project, which has not been started."""
         other = Runner(sandbox, self.directory, self.timeout_s)
         other.layout, other.origin, other.times, other.start_s = self.layout, self.origin, self.times, self.start_s
+        self.origin.copies.add(sandbox.id)
         return other
 
     # Starting the copy.
@@ -271,6 +272,7 @@ class Runner:
     def system(self, prepared: Prepared, stop: StopRequest, password: str | None) -> ExternalSystem:
         project = self.sandbox.project
         system = ExternalSystem(prepared, stop, password, project.secrets - project.services.keys())
+        system.about = replace(system.about, copies=self.origin.copies)
         if self.layout.callers_and_caches:
             system.restart_callers = self.restarts.restart_recovered_callers
         for action in prepared.plan.actions:
@@ -350,6 +352,7 @@ class Runner:
         try:
             with signals(stop, at_once=True) if in_main_thread else following(self.sandbox.stop, stop):
                 system = self.system(prepared, stop, password)
+                system.is_set_up = self.sandbox.is_set_up
                 if system.restart_callers is not None:
                     system.restart_callers = partial(listener.look_and_restart, system.restart_callers)
                 game = GameDay(prepared, options, stop, listener.hear, system)
@@ -358,6 +361,8 @@ class Runner:
             if stop.ended == "interrupted" or stop.hurry.is_set():
                 raise Interrupted(stop.reason)
             seen = observe(game, verdict, self.sandbox.project.redact, self.layout)
+            if seen.has_not_begun:
+                self.sandbox.is_set_up = False  # the setup's commands may be needed again
             if not seen.trouble:
                 aftermath.add_to(seen.services)
                 seen.trouble = seen.services.unobservable

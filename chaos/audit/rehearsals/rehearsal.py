@@ -144,6 +144,8 @@ class Rehearsal(ABC):
 
     def _start(self, services: Collection[str] | None = None, *, is_first: bool = False) -> None:
         """Start all services or some, as far as they do not run. Raises :class:`Refuted`."""
+        if services is not None:
+            services = [*services, *self._layout.sidecars_of(services)]
         try:
             Startup(self._sandbox, self._layout, services, is_first=is_first).run()
         except DoesNotStart as error:

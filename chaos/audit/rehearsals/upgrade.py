@@ -196,14 +196,16 @@ class Upgrade(Rehearsal):
         return stores
 
     def _run_jobs(self) -> list[str]:
-        project = self._sandbox.project
-        jobs = self._in_order(project.services.keys() - self._layout.services.keys() - project.sidecars().keys())
+        jobs = self._in_order(self._sandbox.project.services.keys() - self._lasting_services())
         for name in jobs:
             self._outdated.pop(name, None)
             self._start_added(dependencies(self._sandbox.project.services[name]))
             self._replace(name, self._sandbox.containers().get(name, []))
             self._await_job(name)
         return jobs
+
+    def _lasting_services(self) -> set[str]:
+        return {*self._layout.services, *self._layout.sidecars_of(self._layout.services)}
 
     def _await_job(self, name: str) -> None:
         timeout_s = start_timeout_s(self._sandbox.project, name)
@@ -256,8 +258,7 @@ class Upgrade(Rehearsal):
         services = self._sandbox.project.services
         for name in self._outdated.keys() - services.keys():
             self._remove(name, self._outdated[name])
-        lasting = self._layout.services.keys() | self._sandbox.project.sidecars().keys()
-        for name in self._in_order(lasting & self._changed.keys()):
+        for name in self._in_order(self._lasting_services() & self._changed.keys()):
             if name in self._outdated or name not in self._sandbox.containers():
                 self._replace(name, self._outdated.get(name, []))
 
@@ -271,10 +272,11 @@ class Upgrade(Rehearsal):
     def _remove(self, name: str, containers: Sequence[Container]) -> None:
         ids = {container.id for container in containers}
         current = [container for container in self._sandbox.containers_of([name]) if container.id in ids]
+        sidecars = self._sandbox.sidecars_of(current)
         if any(container.is_running for container in current):
             was_killed = name in self._sandbox.stop_containers(current)
             self._stopped[name] = self._stopped.get(name, False) or was_killed
-        self._sandbox.remove_containers(current)
+        self._sandbox.remove_containers([*sidecars, *current])
 
     def _in_order(self, names: Collection[str]) -> list[str]:
         """Those that the present release has, each after what it depends on."""

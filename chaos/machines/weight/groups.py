@@ -15,6 +15,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 
+from docker.errors import DockerException
+
 from blackstart._shared.processors import usable_cores
 from chaos.machines.agent import processes
 from chaos.machines.agent.host import DirectHost, Host, HostError, is_root
@@ -29,16 +31,18 @@ FACTOR_A_CORE = 8
 FACTOR_MAX = 100
 """The kernel allows no more."""
 EMPTYING_S, LOOK_S = 600.0, 0.5
+FAILURES = (HostError, RuntimeFailed, DockerException, OSError)
 
 
 @contextmanager
 def cpu_weight(say: Callable[[str], None]) -> Iterator[None]:
     """Within the block, this process and its containers have a heavy weight, if that is possible. ``say`` is told."""
-    if (obstacle := obstacles.obstacle()) is not None:
+    obstacle, has_systemd = obstacles.prospect()
+    if obstacle is not None:
         say(f"no CPU weight, because {obstacle.why}")
         yield
         return
-    weight = Weight(f"blackstart_{os.getpid()}_{processes.start_time(os.getpid())}", obstacles.uses_systemd())
+    weight = Weight(f"blackstart_{os.getpid()}_{processes.start_time(os.getpid())}", has_systemd)
     with _guarded(weight), holding(weight) if _take(weight, say) else nullcontext():
         yield
 
@@ -51,7 +55,7 @@ def _take(weight: Weight, say: Callable[[str], None]) -> bool:
         with _agent() as host:
             _remove_abandoned(host)
             host.call("take_weight", **weight._asdict(), factor=factor, pid=os.getpid(), tasks_max=tasks_max)
-    except (HostError, RuntimeFailed) as error:
+    except FAILURES as error:
         say(f"no CPU weight, because it was refused: {error}")
         return False
     os.sched_setaffinity(0, cores)  # older kernels forget it when a process changes its group
@@ -69,7 +73,7 @@ def _guarded(weight: Weight) -> Iterator[None]:
     try:
         yield
     finally:
-        with suppress(HostError, RuntimeFailed):  # the guard tries again
+        with suppress(*FAILURES):  # the guard tries again
             if _end(weight.name, origins):
                 guard.kill()
                 guard.communicate()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import re
@@ -11,11 +12,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from chaos.machines.agent import processes
 from chaos.machines.agent.host import is_root
 from chaos.machines.agent.hostops import CGROUPS
+from chaos.machines.agent.targetops.inside import pids
 from chaos.machines.agent.targetops.limits import groups_of
 from chaos.machines.agent.targetops.weights import USUAL_SHARES, USUAL_WEIGHT, cpu_root, is_unified
 from chaos.machines.docker import engine
+from chaos.machines.errors import RuntimeFailed
 
 ENGINE_SETTINGS = Path("/etc/docker/daemon.json")
 UNLIMITED = {
@@ -43,22 +47,37 @@ class Obstacle(NamedTuple):
     fix: str = ""
 
 
-def uses_systemd() -> bool:
-    """Whether the engine leaves the control groups of its containers to systemd. False without an engine."""
-    if engine.missing() is not None:
-        return False
-    return bool(engine.ask(engine.socket_path(), "/info").get("CgroupDriver") == "systemd")
+class Prospect(NamedTuple):
+    """Whether this process may take a weight, and how."""
+
+    obstacle: Obstacle | None
+    has_systemd: bool = False
+    """Whether the engine leaves the control groups of its containers to systemd."""
 
 
-def obstacle() -> Obstacle | None:
-    """None if this process may take a weight."""
+def prospect() -> Prospect:
     if sys.platform != "linux":
-        return Obstacle("control groups need Linux")
-    has_engine = engine.missing() is None
-    if not (is_root() or has_engine):
-        return Obstacle("it needs root, or a Docker engine on this machine", "sudo usermod -aG docker $USER")
-    has_systemd = uses_systemd()
-    return _of_the_kernel(has_systemd) or _of_the_caller(has_systemd) or (_of_the_engine() if has_engine else None)
+        return Prospect(Obstacle("control groups need Linux"))
+    try:
+        driver = _cgroup_driver()
+    except (OSError, ValueError) as error:
+        return Prospect(Obstacle(f"the Docker engine does not answer ({error})"))
+    if not (is_root() or driver):
+        return Prospect(Obstacle("it needs root, or a Docker engine on this machine", "sudo usermod -aG docker $USER"))
+    has_systemd = driver == "systemd"
+    obstacle = _of_the_kernel(has_systemd) or _of_the_caller(has_systemd)
+    if driver:
+        obstacle = obstacle or _of_the_engine(has_systemd)
+    return Prospect(obstacle, has_systemd)
+
+
+def _cgroup_driver() -> str:
+    """That of the engine; empty if there is none that this process can use. Raises if that is not known."""
+    try:
+        info = engine.ask(engine.socket_path(), "/info")
+    except (RuntimeFailed, FileNotFoundError, PermissionError, ConnectionRefusedError):
+        return ""
+    return "" if engine.unsuitable(info) else str(info.get("CgroupDriver") or "cgroupfs")
 
 
 def _of_the_kernel(has_systemd: bool) -> Obstacle | None:
@@ -84,16 +103,37 @@ def _of_the_caller(has_systemd: bool) -> Obstacle | None:
     return None
 
 
-def _of_the_engine() -> Obstacle | None:
+def _of_the_engine(has_systemd: bool) -> Obstacle | None:
     """Containers with a parent of ours would leave the one in which the engine's administrator confines them."""
-    with suppress(OSError, ValueError, AttributeError):
-        if parent := json.loads(ENGINE_SETTINGS.read_text()).get("cgroup-parent"):
-            return Obstacle(f"containers would leave {parent}, which {ENGINE_SETTINGS} names")
-    roots = [CGROUPS] if is_unified() else [CGROUPS / name for name in ("cpu", "memory", "blkio")]
+    if parent := _engines_parent():
+        return Obstacle(f"containers would leave {parent}, which is the engine's cgroup-parent")
+    usual = "system.slice" if has_systemd else "docker"
+    roots = [CGROUPS] if is_unified() else [CGROUPS / name for name in ("cpu", "memory", "blkio", "pids")]
+    limits: list[str] = []
     for root in roots:
-        for limit in _limits_on(root / ("system.slice" if uses_systemd() else "docker")):
-            return Obstacle(f"containers would escape their limit {limit}")
-    return None
+        limits += _limits_on(root / usual)
+        limits += [f"'{text}' in {file}" for file, text in _settings(root / usual, "pids.max") if text != "max"]
+    # In cgroup v1 every group names its cores.
+    cores = dict(_settings(CGROUPS / "cpuset" / usual, "cpuset.cpus"))
+    if not is_unified() and len(set(cores.values())) > 1:
+        limits.append(f"in {next(iter(cores))}")
+    return Obstacle(f"containers would escape their limit {limits[0]}") if limits else None
+
+
+def _engines_parent() -> str:
+    """The group for all containers that the engine's command line or its settings name."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--cgroup-parent", default="")
+    parser.add_argument("--config-file", type=Path, default=ENGINE_SETTINGS)
+    engines = [argv for argv in map(processes.arguments, pids()) if argv and Path(argv[0]).name == "dockerd"]
+    for argv in engines or [[]]:
+        options, _ = parser.parse_known_args(argv[1:])
+        settings = {}
+        with suppress(OSError, ValueError):
+            settings = dict(json.loads(options.config_file.read_text()))
+        if parent := options.cgroup_parent or settings.get("cgroup-parent"):
+            return str(parent)
+    return ""
 
 
 def left_groups(*, has_systemd: bool) -> dict[str, str]:

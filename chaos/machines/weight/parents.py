@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from chaos.machines.agent.host import DirectHost
 from chaos.machines.agent.targetops import weights
-from chaos.machines.weight.obstacles import uses_systemd
+from chaos.machines.weight.obstacles import prospect
 
 
 class Weight(NamedTuple):
@@ -52,7 +52,7 @@ def _parent(kind: str) -> str:
 
 def can_weigh_processes() -> bool:
     """Whether a node can have a weight without a container. In cgroup v2, its one group is that of its cluster."""
-    return sys.platform == "linux" and not weights.is_unified() and not uses_systemd()
+    return sys.platform == "linux" and not weights.is_unified() and not prospect().has_systemd
 
 
 def add_to_system(pid: int) -> None:

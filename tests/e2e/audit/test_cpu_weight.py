@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from chaos.machines.agent.targetops import weights
-from chaos.machines.weight.obstacles import obstacle
+from chaos.machines.weight.obstacles import prospect
 from tests.helpers.blackstart import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.alone, pytest.mark.docker, pytest.mark.root, pytest.mark.timeout(600)]
@@ -43,7 +43,7 @@ def name():
 
 @pytest.fixture(params=["0", "1"], ids=["as-root", "without-root"])
 def controller(request, images, name, tmp_path):
-    if why := obstacle():
+    if why := prospect().obstacle:
         pytest.skip(why.why)
     env = os.environ | {"BLACKSTART_HELPER": request.param, "XDG_STATE_HOME": str(tmp_path)}
     argv = [sys.executable, Path(__file__).with_name("weighed.py"), name, images["PYTHON_IMAGE"]]

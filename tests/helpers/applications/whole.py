@@ -47,6 +47,7 @@ class Copies:
     """The source of a generated shop's private copies."""
 
     allowed = ()
+    sandbox = MemorySandbox
 
     def __init__(self, deployment, directory, seed, say=lambda text: None, shop=Shop):
         self.deployment, self.directory = deployment, directory
@@ -68,7 +69,7 @@ class Copies:
         self.shops.append(self._shop(self.deployment))
         engine = Engine(self.shops[-1].programs, f"{self._seed}/{len(self.shops)}")
         engine.is_busy = self.deployment.is_host_busy
-        return nullcontext(MemorySandbox(engine, self.project, stop, self._say, self.older_project()))
+        return nullcontext(self.sandbox(engine, self.project, stop, self._say, self.older_project()))
 
     def older_project(self):
         return self.deployment.project(self.directory, release=1)

@@ -113,7 +113,7 @@ class MemorySandbox(Sandbox):
         return [container for container in containers if self._own(container).stop()]
 
     def remove_containers(self, containers):
-        for container in list(map(self._own, self.with_sidecars(containers))):
+        for container in list(map(self._own, containers)):
             container.end(137)
             self.engine.containers.remove(container)
 

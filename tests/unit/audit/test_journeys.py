@@ -152,7 +152,7 @@ def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp
     history = History.read(tmp_path, start_ns)
     _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
     exposures = exposures_in(history, ["orders", "refunds"], second_s, last_s)
-    assert exposures == {"orders": Exposure(attempted=3, stored=2), "refunds": Exposure(0, 0)}
+    assert exposures == {"orders": Exposure(attempted=3, stored=2, struck=2), "refunds": Exposure(0, 0)}
 
 
 def test_an_accepted_failure_to_recover_does_not_hide_that_no_write_could_be_read():
@@ -188,6 +188,18 @@ def test_of_a_write_of_many_queries_only_the_commit_loses_its_response(round_tri
     layout = replace(with_a_journey(5), write_links={link}, round_trips={link: round_trips})
     (experiment,) = [one for one in series(layout) if one.fault == "response-lost"]
     assert playbook(experiment, layout, 10, 60)["method"][0]["with"].get("commits") is commits
+
+
+@pytest.mark.parametrize(("struck", "at_commits"), [(18, [True]), (0, [True, False])])
+def test_lost_commits_count_only_if_the_journeys_writes_have_met_them(struck, at_commits):
+    played = []
+
+    def play(experiment, *_):
+        played.append(experiment.at_commits)
+        return replace(showing(), exposures={"orders": Exposure(40, 40, struck)})
+
+    experiment = RESPONSE_LOST._replace(at_commits=True, lost_percent=50)
+    assert (audit_of(experiment, play).verdict, played) == ("passed", at_commits)
 
 
 def test_where_no_commit_can_be_seen_all_responses_are_lost_instead():

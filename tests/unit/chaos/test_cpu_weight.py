@@ -2,6 +2,7 @@
 
 import os
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -36,8 +37,9 @@ def machine(tmp_path, monkeypatch):
     for module in (obstacles, weights):
         monkeypatch.setattr(module, "CGROUPS", tmp_path)
     monkeypatch.setattr(obstacles, "ENGINE_SETTINGS", tmp_path / "daemon.json")
-    monkeypatch.setattr(obstacles, "uses_systemd", lambda: False)
-    monkeypatch.setattr(obstacles.engine, "missing", lambda: None)
+    monkeypatch.setattr(obstacles, "pids", list)
+    monkeypatch.setattr(obstacles.engine, "ask", lambda *_: {"CgroupDriver": "cgroupfs"})
+    monkeypatch.setenv("DOCKER_HOST", "unix:///none")
     monkeypatch.setattr(os, "getpriority", lambda *_: 0)
     monkeypatch.setattr(os, "sched_getscheduler", lambda _: os.SCHED_OTHER)
     return make
@@ -45,7 +47,7 @@ def machine(tmp_path, monkeypatch):
 
 def test_a_session_without_limits_may_have_one_and_keeps_its_number_of_tasks(machine):
     machine({})
-    assert (obstacles.obstacle(), obstacles.tasks_max(has_systemd=False)) == (None, 9000)
+    assert (obstacles.prospect().obstacle, obstacles.tasks_max(has_systemd=False)) == (None, 9000)
 
 
 @pytest.mark.parametrize(
@@ -58,31 +60,40 @@ def test_a_session_without_limits_may_have_one_and_keeps_its_number_of_tasks(mac
         (f"{SESSION}/cpuset.cpus", "1"),
         ("cpu.max", "50000 100000"),  # the root of a container's own namespace
         ("docker/memory.max", "1073741824"),
-        ("daemon.json", '{"cgroup-parent": "limited.slice"}'),
+        ("docker/pids.max", "500"),
     ],
 )
 def test_no_process_escapes_a_limit(machine, file, text):
     machine({file: text})
-    assert file in obstacles.obstacle().why
+    assert file in obstacles.prospect().obstacle.why
 
 
 def test_nor_a_container_or_a_low_priority(machine, monkeypatch):
     machine({}, group=f"docker/{'ab' * 32}")
-    assert "container" in obstacles.obstacle().why
+    assert "container" in obstacles.prospect().obstacle.why
     machine({})
     monkeypatch.setattr(os, "getpriority", lambda *_: 10)
-    assert "nice" in obstacles.obstacle().fix
+    assert "nice" in obstacles.prospect().obstacle.fix
 
 
 def test_a_controller_that_is_off_in_the_root_group_stays_off(machine):
     machine({"cgroup.subtree_control": "memory"})
-    assert "+cpu" in obstacles.obstacle().fix
+    assert "+cpu" in obstacles.prospect().obstacle.fix
 
 
-def test_a_user_without_any_right_is_told_which_to_get(machine, monkeypatch):
+def test_no_container_leaves_the_parent_that_the_engine_gives_it(machine, monkeypatch):
+    machine({"daemon.json": '{"cgroup-parent": "limited.slice"}'})
+    assert "limited.slice" in obstacles.prospect().obstacle.why
+    monkeypatch.setattr(obstacles, "pids", lambda: [7])
+    monkeypatch.setattr(obstacles.processes, "arguments", lambda _: ["/usr/bin/dockerd", "-D", "--cgroup-parent=/slow"])
+    assert "/slow" in obstacles.prospect().obstacle.why
+
+
+@pytest.mark.parametrize(("error", "word"), [(PermissionError(), "usermod"), (TimeoutError(), "does not answer")])
+def test_without_an_engine_that_answers_a_user_is_told_why(machine, monkeypatch, error, word):
     monkeypatch.setattr(obstacles, "is_root", lambda: False)
-    monkeypatch.setattr(obstacles.engine, "missing", lambda: "no engine")
-    assert "docker" in obstacles.obstacle().fix
+    monkeypatch.setattr(obstacles.engine, "ask", Mock(side_effect=error))
+    assert word in str(obstacles.prospect().obstacle)
 
 
 @pytest.mark.parametrize("name", ["docker", "system.slice", "blackstart_1_2/..", "../blackstart_1_2"])

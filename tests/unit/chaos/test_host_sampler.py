@@ -22,7 +22,7 @@ PROCESSES = {
     "reaper": (13, 5, "", "reaper bs123456", ""),
     "node": (14, 3, CONTAINER, "", "/state/bs123456/node.json"),
     "compiler": (20, 1, "", "", "/state/bs123456/disk"),
-    "stranger": (21, 3, CONTAINER, "", "/"),
+    "stranger": (21, 3, CONTAINER, "", "/blackstart-bs000000 /dev/.blackstart"),
     "exe": (22, 3, "", "set-ipv6", ""),
     "kubelet": (24, 1, "", "", ""),
     "copy": (25, 3, CONTAINER, "", "/blackstart-bs654321 /dev/.blackstart"),
@@ -34,7 +34,6 @@ PROCESSES = {
     ("unmarked", "others"),
     [
         ("nowhere", ["subreaper", "compiler", "stranger", "kubelet"]),
-        ("copies", ["subreaper", "compiler", "stranger", "kubelet"]),
         ("containers", ["subreaper", "compiler", "kubelet"]),
         ("pods", ["subreaper", "compiler"]),
         ("anywhere", []),
@@ -49,7 +48,10 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
         (home / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 {flags} 0 0 0 0 {ticks} 0 0 1 0 {pid}")
         for file, text in zip(("cgroup", "cmdline", "mountinfo"), texts, strict=True):
             (home / file).write_text(text)
-    accounting = CpuAccounting(10, "bs123456", unmarked, tmp_path)
+    for name, waited_s in {"load (driver)": 1, "stranger": 2, "compiler": 4, "kworker": 8}.items():
+        (thread := tmp_path / f"{PROCESSES[name][0]}/task/{PROCESSES[name][0]}").mkdir(parents=True)
+        (thread / "schedstat").write_text(f"1 {waited_s * 10**9} 1")
+    accounting = CpuAccounting(10, "bs123456", unmarked, tmp_path, {"bs654321"})
     ticks = accounting.read()
 
     def among(total):
@@ -61,9 +63,12 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
         "worker",
         "reaper",
         "node",
-        *["copy"] * (unmarked == "copies"),
+        "copy",
     ]
     assert among(ticks.other) == others
+    assert ticks.waited / os.sysconf("SC_CLK_TCK") == 1 + 2 * ("stranger" not in others) + 4 * (
+        "compiler" not in others
+    )
     assert (ticks.total, ticks.busy, ticks.steal) == (36, 19, 8)
     for name in ("node", "compiler"):
         (tmp_path / str(PROCESSES[name][0]) / "stat").unlink()

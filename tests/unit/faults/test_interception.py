@@ -64,6 +64,8 @@ def mysql(rows, status):
     [
         (QUERY, postgresql(b"COMMIT", b"I"), True),
         (b"B...", postgresql(b"INSERT 0 1", b"I"), True),
+        (b"B...", postgresql(b"CALL", b"I"), True),
+        (QUERY, postgresql(b"COMMIT\0S\0\0\0\x08a\0b", b"I"), True),
         (b"B...", postgresql(b"INSERT 0 1", b"T"), False),
         (b"B...", postgresql(b"UPDATE 0", b"I"), False),
         (b"B...", postgresql(b"SELECT 1", b"I"), False),

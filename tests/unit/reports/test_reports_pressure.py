@@ -88,6 +88,8 @@ def test_an_alarm_that_should_stay_quiet_is_excused_only_if_the_host_was_busy_in
         (0.3, 0.0, 0.5, 0.0, True),
         (0.3, 0.7, 0.0, 0.05, False),  # with its weight, the run has left the others only what it did not need
         (0.72, 0.28, 0.0, 4.0, False),  # it starves itself
+        (0.6, 0.4, 0.0, 8.0, False),
+        (0.6, 0.4, 0.0, 0.5, True),
         (0.1, 0.2, 0.0, 4.0, False),
         (0.3, 0.7, 0.0, None, True),  # as earlier releases have judged it
     ],

@@ -4,12 +4,15 @@ import math
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from chaos.audit.auditing.series import FURTHER_PLAYS_S
 from chaos.audit.copy import labels
 from tests.helpers.applications.deployment import Deployment, with_flaw
 from tests.helpers.applications.programs import Migration, Shop, Web
 from tests.helpers.applications.whole import Copies, audit, game_day
+from tests.helpers.applications.world import SOURCE
+from tests.helpers.memory.sandbox import MemorySandbox
 
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 TWO_VOLUMES = Deployment(uploads="named")
@@ -141,6 +144,26 @@ def test_a_command_for_the_first_start_runs_on_empty_volumes_only(only):
     source = labelled("web", **{labels.FIRST_START: "echo made > /uploads/schema"})
     assert audit(TWO_VOLUMES, only=[only], shop=shop, source=source, say=said.append).verdict == "passed"
     assert said.count("running the command for the first start of web") == (2 if only == "restore" else 1)
+
+
+def test_the_commands_of_a_setup_are_run_once_for_the_first_copy_and_its_clones():
+    class Counting(MemorySandbox):
+        def execute(self, *arguments):
+            commands.append(arguments)
+            return super().execute(*arguments)
+
+    class WithCommand(Copies):
+        sandbox = Counting
+
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            journey = yaml.safe_load((self.directory / SOURCE).read_text())
+            journey["setup"] = [{"service": "web", "command": ["sh", "-c", "echo done > /uploads/set-up"]}]
+            (self.directory / SOURCE).write_text(yaml.safe_dump(journey))
+
+    commands = []
+    result = audit(TWO_VOLUMES, only=["crash", "power-off"], copies=2, source=WithCommand)
+    assert (result.verdict, len(commands)) == ("passed", 1)
 
 
 class SlowAtFirst(Web):

@@ -12,8 +12,9 @@ _HTTP_INTERIM = re.compile(rb"HTTP/1\.1 10[023] ")
 _REDIS_GREETING = re.compile(rb"\*\d+\r\n\$\d+\r\n(HELLO|AUTH|CLIENT|SELECT)\r\n", re.IGNORECASE)
 _POSTGRESQL_VERSIONS = (b"\x00\x03", b"\x04\xd2")  # the second asks for encryption
 _AMQP_OPENING = (b"\x00\x0a", b"\x00\x14")  # the methods of connections and of channels
-_POSTGRESQL_COMMITTED = re.compile(rb"(COMMIT|(INSERT 0|UPDATE|DELETE|MERGE) [1-9]\d*)\x00Z\x00{3}\x05I\Z")
-"""The end of a write or of a transaction, after which the server is ready and outside any transaction."""
+_POSTGRESQL_WRITTEN = re.compile(rb"(?s)C\x00{3}.(COMMIT|CALL|(INSERT 0|UPDATE|DELETE|MERGE) [1-9]\d*)\x00")
+_POSTGRESQL_IDLE = b"Z\0\0\0\5I"
+"""The server is ready for a query, and outside any transaction."""
 _MYSQL_NUMBER = rb"(?:[\x00-\xfa]|\xfc.{2}|\xfd.{3}|\xfe.{8})"
 _MYSQL_OK = re.compile(rb"(?s).{3}\x01\x00(?P<rows>%b)%b(?P<status>.)" % (_MYSQL_NUMBER, _MYSQL_NUMBER))
 _MYSQL_COMMIT = re.compile(rb"(?si).{3}\x00\x03(\x00\x01)?COMMIT")  # a client may send a count of attributes first
@@ -35,8 +36,8 @@ def is_interim_response(data: bytes) -> bool:
 
 def confirms_commit(request: bytes, answer: bytes) -> bool:
     """Whether PostgreSQL or MySQL answers that a transaction, or a write outside any, has been committed."""
-    if _POSTGRESQL_COMMITTED.search(answer):
-        return True
+    if answer.endswith(_POSTGRESQL_IDLE):
+        return _POSTGRESQL_WRITTEN.search(answer) is not None
     ok = _MYSQL_OK.match(answer)
     if ok is None or ok["status"][0] & _MYSQL_IN_TRANSACTION:
         return False

@@ -10,6 +10,7 @@ from tests.vm.image import VENV
 
 IMAGE = "--volume /usr:/usr:ro bare"
 START = f"""
+    export PYTHONPATH=$(echo {VENV}/lib/*/site-packages/blackstart/_inside)
     rm -f started; sleep 1000 2>&- | {VENV}/bin/python /srv/weighed.py spinning {IMAGE} >started 2>said &
     until [ -s started ]; do kill -0 $! || {{ cat said; exit 1; }}; sleep 1; done
     echo $!

@@ -17,7 +17,7 @@ from chaos.audit.playing.runner import Runner
 from chaos.engine.stop import StopRequest, following, signals
 
 COPIES_MAX = 4
-USABLE_SHARE = 0.8
+USABLE_SHARE = 0.9
 STARTING_CORES = 0.25
 """What a copy needs on average beyond its steady load, for starting services and game days."""
 LOOK_S = 0.1

@@ -20,13 +20,14 @@ from reports.rundir.clock import boot_s
 
 STARTS = {RECREATE: 2, RESTORE_EXPERIMENT: 3, UPGRADE_EXPERIMENT: 5, SURGE_EXPERIMENT: 1}
 """About how often these experiments start the copy's services. One on alerts does so once."""
+GUESSES = 4
 
 
 class Estimates:
     """Estimates how long experiments take, from their plans and from what this audit has measured so far."""
 
     def __init__(self, runner: Runner, overhead_s: float) -> None:
-        """``overhead_s`` is what a run is taken to need beyond its plan, until an experiment has been measured."""
+        """``overhead_s`` is what a run is taken to need beyond its plan, before any has been measured."""
         self._runner = runner
         self._first_overhead_s = overhead_s
         self._overheads_s: dict[Experiment, float] = {}
@@ -39,7 +40,9 @@ class Estimates:
         measured = dict(self._overheads_s)
         alike = [overhead_s for other, overhead_s in measured.items() if other.fault == experiment.fault]
         ordinary = [overhead_s for other, overhead_s in measured.items() if other not in STARTS]
-        return self._planned_s(experiment) + fmean(alike or ordinary or [self._first_overhead_s])
+        # The first experiments are those that are repeated most, so the guess counts as several others.
+        unlike = ordinary + [self._first_overhead_s] * GUESSES
+        return self._planned_s(experiment) + fmean(alike or unlike)
 
     def _planned_s(self, experiment: Experiment) -> float:
         runner = self._runner

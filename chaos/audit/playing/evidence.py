@@ -7,7 +7,7 @@ import os
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from operator import attrgetter
-from statistics import fmean
+from statistics import median
 
 from msgspec.structs import replace
 
@@ -37,7 +37,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.has_left_a_fault = game.method is not None and bool(game.method.active)
     seen.logs = _logs(game, layout)
     seen.host = Host(crowded=was_crowded(evidence.host), was_busy=bool(HostPressure(evidence.host).periods()))
-    seen.cores = processors() * fmean([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
+    seen.cores = processors() * median([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
     load = [operation for operation in evidence.load if operation.op == REQUEST]
     seen.requests = requests_by_route(load, evidence.start_ns, redact)
     seen.has_not_begun = game.deviation is not None

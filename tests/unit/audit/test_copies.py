@@ -22,7 +22,7 @@ GIB = 1 << 30
 
 @pytest.mark.parametrize(
     ("cores", "memory", "free_cores", "fitting"),
-    [(0.2, GIB, 2, 3), (1.2, GIB, 2, 1), (0.2, 5 * GIB, 16, 2), (0.1, 0, 64, 4)],
+    [(0.3, GIB, 2, 3), (1.2, GIB, 2, 1), (0.2, 5 * GIB, 16, 2), (0.1, 0, 64, 4)],
 )
 def test_copies_fit_the_processors_and_the_memory(cores, memory, free_cores, fitting):
     assert copies_for(cores, memory, free_cores, 16 * GIB) == fitting
@@ -34,8 +34,8 @@ def test_an_estimate_follows_what_experiments_of_its_kind_have_taken():
     estimates.add(CRASH._replace(service="redis"), planned_s[CRASH] + 20)
     estimates.add(PAUSE, planned_s[PAUSE] + 240)
     assert (estimates.of(CRASH), estimates.of(PAUSE)) == (planned_s[CRASH] + 20, planned_s[PAUSE] + 240)
-    assert estimates.of(CUT_POWER) > 130
-    assert estimates.of(RESTORE_EXPERIMENT) > 130 + 3 * 60
+    assert 45 < estimates.of(CUT_POWER) < 100
+    assert estimates.of(RESTORE_EXPERIMENT) > 45 + 3 * 60
 
 
 def test_what_is_left_includes_the_experiments_that_have_begun():

@@ -271,6 +271,7 @@ class Auditor:
     def _cut_again(self, experiment: Experiment) -> list[Analysis]:
         """A store may sync ten times a second, which is sooner than most applications answer. So it gets a slow disk,
         where the host can make one."""
+        self._runner.sandbox.say(f"playing {experiment.name} again, since one cut may miss a loss")
         if experiment.is_test_of_journeys(self._layout) and self._layout.store_of(experiment.service) is not None:
             plays = self._play_undisturbed(experiment._replace(slow_disk=True), self._recovery_s)
             if not plays[-1].trouble:
@@ -367,7 +368,10 @@ class Auditor:
         return [again]
 
     def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
+        was_fresh = self._runner.is_fresh
         self.repair(experiment)
+        if self._runner.is_fresh and not was_fresh:
+            self._runner.sandbox.say(f"playing {experiment.name} on the new copy")
         with self._turns.take(alone=self._alone):
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s))
         if analysis.suspects:

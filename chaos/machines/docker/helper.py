@@ -21,6 +21,7 @@ from chaos.machines.docker import engine, images
 from chaos.machines.docker.images.builder import Image, Images, Progress
 from chaos.machines.docker.images.local_base import Base
 from chaos.machines.errors import RuntimeFailed
+from chaos.machines.weight.parents import parent_of_load
 
 START_TIMEOUT_S = 20.0
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"]
@@ -79,6 +80,7 @@ def start(api: Any, cluster_id: str, directory: Path, image: str) -> None:
     except docker.errors.NotFound:
         pass
     owner = f"{os.getuid()}:{os.getgid()}"
+    binds = {str(directory): str(directory)}
     made = api.create_container(
         image,
         command=[
@@ -92,7 +94,7 @@ def start(api: Any, cluster_id: str, directory: Path, image: str) -> None:
         ],
         name=name,
         labels=engine.labels(cluster_id) | {"blackstart.role": "helper"},
-        host_config=privileges(api, {str(directory): str(directory)}, network_mode="host"),
+        host_config=privileges(api, binds, network_mode="host", cgroup_parent=parent_of_load() or None),
     )
     api.start(made["Id"])
 

@@ -1,6 +1,6 @@
 """Takes a CPU weight for this process and for the containers that it starts, and ends it however the process ends.
 
-A detached guard, ``python -m chaos.machines.weight.groups NAME ORIGINS``, reads a pipe that closes with the controller.
+A detached guard, ``python -m chaos.machines.weight.groups JSON``, reads a pipe that closes with the controller.
 What even that cannot remove, such as the groups of containers that were left running, the next run does.
 """
 
@@ -67,7 +67,7 @@ def _take(weight: Weight, say: Callable[[str], None]) -> bool:
 def _guarded(weight: Weight) -> Iterator[None]:
     """End the weight after the block, or when this process dies."""
     origins = obstacles.left_groups(has_systemd=weight.has_systemd)
-    argv = [sys.executable, "-P", "-m", __name__, weight.name, json.dumps(origins)]
+    argv = [sys.executable, "-P", "-m", __name__, json.dumps([weight, origins])]
     silent = subprocess.DEVNULL
     guard = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=silent, stderr=silent, start_new_session=True, cwd="/")
     try:
@@ -100,16 +100,20 @@ def _remove_abandoned(host: Host) -> None:
             host.call("remove_weighted_groups", name=found[0])
 
 
-def guard(name: str, origins: dict[str, str]) -> None:
+def guard(weight: Weight, origins: dict[str, str]) -> None:
     """Wait until the controller has ended, end its weight, and remove its groups once its containers are gone."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # whatever ends the controller may send that to all around it
     sys.stdin.read()
+    # A helper container needs the weight too, or what the controller has left spinning could starve it.
+    with suppress(*FAILURES), holding(weight), _agent() as host:
+        host.call("drop_weight", name=weight.name, origins=origins)
     deadline_s = time.monotonic() + EMPTYING_S
-    while not _end(name, origins) and time.monotonic() < deadline_s:
+    while not _end(weight.name, origins) and time.monotonic() < deadline_s:
         time.sleep(LOOK_S)
-        while any(map(weights.members_of, weights.directories_of(name))) and time.monotonic() < deadline_s:
+        while any(map(weights.members_of, weights.directories_of(weight.name))) and time.monotonic() < deadline_s:
             time.sleep(LOOK_S)
 
 
 if __name__ == "__main__":
-    guard(sys.argv[1], json.loads(sys.argv[2]))
+    fields, earlier_groups = json.loads(sys.argv[1])
+    guard(Weight(*fields), earlier_groups)

@@ -30,8 +30,9 @@ def work(is_fragile):
             time.sleep(0.5)
         if "GET" in os.environ["ASK"]:
             time.sleep(0.5)
+life = queue.info()["run_id"]  # a clone has the counters of the first start
 for _ in range(int(os.environ["THREADS"])):
-    is_fragile = os.environ["FRAGILE"] and queue.incr(os.environ["FRAGILE"]) == 1
+    is_fragile = os.environ["FRAGILE"] and queue.incr(os.environ["FRAGILE"] + str(life)) == 1
     threading.Thread(target=work, args=[is_fragile]).start()
 threading.Event().wait()
 """

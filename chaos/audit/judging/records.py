@@ -149,7 +149,7 @@ def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
 
     If a share p of the responses is lost, a write of n round trips reaches its commit with a probability of
     (1 - p) ** (n - 1). So the first play shows n, which is ``round_trips`` at least, and most commits lose their
-    response with p = 1 / n.
+    response with p = 1 / n. If only commits lose their responses, n is the number of a write's transactions.
     """
     seen, experiment, (least_s, most_s) = play.seen, play.experiment, LONGER_FAULT_S
     attempted, stored, struck = min(seen.exposures.values(), key=attrgetter("stored"), default=Exposure(0, 0))
@@ -158,10 +158,11 @@ def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
     if not attempted:
         return experiment._replace(longer_s=least_s)
     percent, stored_share = experiment.lost_percent, max(stored, 0.5) / attempted
-    if not experiment.at_commits:
-        round_trips = max(1 + math.log(stored_share, 1 - percent / 100), 0 if stored else round_trips)
-        percent = max(1, min(percent, round(100 / round_trips)))
-        stored_share = (1 - percent / 100) ** (round_trips - 1)
+    if stored or experiment.at_commits:
+        round_trips = 0
+    round_trips = max(1 + math.log(min(1.0, stored_share), 1 - percent / 100), round_trips)
+    percent = max(1, min(percent, round(100 / round_trips)))
+    stored_share = (1 - percent / 100) ** (round_trips - 1)
     stored_a_second = stored_share * attempted / (seen.healing_s - seen.injected_s)
     needed_s = EXPOSED_WRITES_MIN * LOST_PERCENT / percent / stored_a_second
     if needed_s > most_s:

@@ -176,6 +176,16 @@ def test_a_write_of_many_round_trips_gets_a_fault_under_which_it_commits():
     assert audit_of(RESPONSE_LOST, twelve_round_trips).verdict == "passed"
 
 
+def test_a_write_of_several_transactions_gets_a_fault_under_which_its_last_one_commits():
+    def six_transactions(experiment, *_):
+        (action,) = playbook(experiment, with_a_journey(5), 10, 60)["method"]
+        attempted, share = 5 * action["for"], action["with"]["percent"] / 100
+        stored = round(attempted * (1 - share) ** 5)
+        return replace(showing(), exposures={"orders": Exposure(attempted, stored, round(stored * share + 0.5))})
+
+    assert audit_of(RESPONSE_LOST._replace(at_commits=True, lost_percent=50), six_transactions).verdict == "passed"
+
+
 def test_a_second_play_that_could_not_have_enough_writes_is_not_begun():
     layout = replace(LAYOUT, round_trips={("client", "db"): 60})
     result = audited(RESPONSE_LOST, replace(showing(), exposures={"orders": Exposure(60, 0)}), layout=layout)

@@ -117,7 +117,7 @@ def machine() -> Iterator[Diagnosis]:
 def cpu_weight() -> Iterator[Diagnosis]:
     """Check whether a run can take the CPU that it needs on a busy machine."""
     why, fix = obstacles.prospect().obstacle or ("", "")
-    found = "a run can take one"
+    found = "a run can take one, and does so unless it could slow down your own running system"
     if why:
         found = f"a busy machine may spoil a run, because {why}" + (f"; {fix}" if fix else "")
     yield Diagnosis("CPU weight", not why, found, needed=False, fix=fix)

@@ -231,17 +231,19 @@ class Auditor:
         for finding in examination.findings:
             self._found(finding)
 
-    def repair(self, experiment: Experiment | None = None) -> None:
-        """Replace the copy if a play has spoilt it, or spoilt more than ``experiment`` can do without."""
+    def repair(self, experiment: Experiment | None = None) -> bool:
+        """Replace the copy if a play has spoilt more of it than ``experiment`` can do without. True if it has."""
         needs_everything = experiment is not None and not experiment.uses_client(self._layout)
         with self._turns.take():
             if self._unverified and needs_everything and not self._runner.is_spoilt:
                 self._unverified = False
                 if not self._runner.works():
                     self._runner.spoil()
-            if self._runner.is_spoilt:
-                self._unverified = False
-                self._runner.make_usable()
+            if not self._runner.is_spoilt:
+                return False
+            self._unverified = False
+            self._runner.make_usable()
+        return True
 
     def _may_have_missed_a_loss(self, plays: Sequence[Analysis]) -> bool:
         latest = plays[-1]
@@ -368,9 +370,7 @@ class Auditor:
         return [again]
 
     def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
-        was_fresh = self._runner.is_fresh
-        self.repair(experiment)
-        if self._runner.is_fresh and not was_fresh:
+        if self.repair(experiment):
             self._runner.sandbox.say(f"playing {experiment.name} on the new copy")
         with self._turns.take(alone=self._alone):
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s))

@@ -177,6 +177,9 @@ class WholeAudit:
                 gap = Untested(f"untested:{experiment.name}", f"{experiment.name} cannot be played: {why}", blocks=True)
                 self.result.untested.append(gap)
                 self.display.gap(gap)
+        names = {experiment.name for experiment in self._impossible}
+        if self.only and names.issuperset(self.only):
+            raise Deviation("--only names nothing that can be played")
 
     def _prepare(self, runner: Runner, discovery: Discovery, experiments: Sequence[Experiment], copies: int) -> None:
         """Play the controls, and add to the result all that is known before the first experiment."""

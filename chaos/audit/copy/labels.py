@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from difflib import get_close_matches
 from pathlib import PurePosixPath
 
 from blackstart.errors import InputError
@@ -13,6 +14,8 @@ EMPTY = "blackstart.empty"
 FIRST_START = "blackstart.first-start"
 START_TIMEOUT = "blackstart.start-timeout"
 START_S, START_MAX_S = 300.0, 4 * 3600.0
+MISSPELT = 0.9
+"""A label that is so similar to one of these is meant as that one."""
 
 
 def _label(project: Project, service: str, name: str) -> str:
@@ -56,7 +59,9 @@ def _source_of(project: Project, service: str, path: PurePosixPath) -> str:
     innermost = max(above, key=lambda mount: len(mount["target"]), default=None)
     if innermost is None or innermost["type"] != "bind" or innermost.get("read_only"):
         writable = [mount["target"] for mount in mounts if mount["type"] == "bind" and not mount.get("read_only")]
-        hint = f"Give a path in the container, at or below: {', '.join(writable) or 'it has no such mount'}."
+        hint = "Leave the label out: volumes start empty anyway."
+        if writable:
+            hint = f"Give a path in the container, at or below {' or '.join(writable)}."
         raise InputError(f"{service}: the label {EMPTY} names {path}, which is in no writable bind mount", hint=hint)
     return str(PurePosixPath(innermost["source"], path.relative_to(innermost["target"])))
 
@@ -64,5 +69,9 @@ def _source_of(project: Project, service: str, path: PurePosixPath) -> str:
 def refuse_wrong_labels(project: Project) -> None:
     """Raises :class:`InputError`."""
     emptied_directories(project)
-    for service in project.services:
+    for service, settings in project.services.items():
         start_timeout_s(project, service)
+        for name in settings.get("labels") or ():
+            meant = get_close_matches(name.lower(), (EMPTY, FIRST_START, START_TIMEOUT), n=1, cutoff=MISSPELT)
+            if meant and name not in meant:
+                raise InputError(f"{service}: there is no label {name}", hint=f"Write {meant[0]}.")

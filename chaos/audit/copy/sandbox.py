@@ -205,8 +205,9 @@ class Sandbox(ABC):
 
     def log_tail(self, service: str, lines: int = 5) -> str:
         """The last lines of a service's output, for a message."""
-        distinct_lines = dict.fromkeys(self.output(service, lines).splitlines())
-        return "\n".join(f"{service} | {line[:300]}" for line in distinct_lines)
+        # Of a line that each restart prints again, the last counts, or an error would stand above its traceback.
+        newest_first = dict.fromkeys(reversed(self.output(service, lines).splitlines()))
+        return "\n".join(f"{service} | {line[:300]}" for line in reversed(newest_first))
 
     # Volumes and files.
 

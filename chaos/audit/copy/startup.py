@@ -31,7 +31,7 @@ COMPLETED = "service_completed_successfully"
 RECOVERY_S = 45.0
 START_MARGIN = 1.5
 ISOLATED = "The copy has empty volumes, and cannot reach the host, DNS or the outside unless --allow says so."
-PREPARE_IT = f"If a command must first make its schema, give it the label {labels.FIRST_START}=COMMAND."
+PREPARE_IT = f"If a command must first make its schema, give the service the label {labels.FIRST_START}=COMMAND."
 
 
 def usual_recovery_s(start_s: float) -> float:
@@ -182,10 +182,13 @@ class Startup:
 
     def _say_why(self, name: str, trouble: str) -> None:
         """With the last line of a service that has exited: it is given up only after several restarts."""
-        _, log = self._last_exit.get(name, ("", ""))
-        self._sandbox.say(f"waiting for {name}: {trouble}")
+        if name not in self._last_exit:
+            self._sandbox.say(f"waiting up to {span(self._timeout_s(name))} for {name}: {trouble}")
+            return
+        _, log = self._last_exit[name]
         if log:
             self._sandbox.say(log.splitlines()[-1])
+        self._sandbox.say(f"waiting for {name}, which is started up to {STARTS_MAX} times: {trouble}")
 
     def _help_to_start(self, name: str, container: Container, trouble: str) -> None:
         """Start a container again that has exited, or give up on it."""
@@ -211,7 +214,9 @@ class Startup:
 
     def _failure(self, name: str, trouble: str, advice: str = PREPARE_IT) -> DoesNotStart:
         trouble, log = self._last_exit.get(name) or (trouble, self._sandbox.log_tail(name))
-        hint = f"{log}\n{ISOLATED}\n{advice}\nTo go without it: --skip {name}"
+        hint = f"{log}\n{ISOLATED}\n{advice}"
+        if len(self._sandbox.project.services) > 1:
+            hint += f"\nTo go without it: --skip {name}"
         cause = Cause.NOT_RUNNING if name in self._last_exit else Cause.CHECK_FAILS
         return DoesNotStart(name, Trouble(cause, trouble), hint.lstrip())
 

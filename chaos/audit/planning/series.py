@@ -233,7 +233,7 @@ def impossible(rehearsals: Rehearsals, traffic: Traffic, *, is_found: bool) -> d
     reasons = {}
     may_get_routes = not (is_found or traffic.locustfile)
     if not (traffic.urls or may_get_routes):
-        reasons[SURGE_EXPERIMENT] = "the load has no route to GET; give one with --url"
+        reasons[SURGE_EXPERIMENT] = "the load has no URL of its own to GET; give one with --url"
     may_get_journeys = not is_found and traffic.generates and not traffic.journeys
     if not (traffic.creating_journeys() or may_get_journeys):
         why = "it needs a --journey whose writes create something"

@@ -25,7 +25,7 @@ from chaos.commands.terminal import console
 from loadgen.urls import routes_of
 from reports.audit import notes, render
 from reports.audit.result import KINDS, Audit, Finding, ServiceInfo, Untested
-from reports.phrases import counted
+from reports.phrases import counted, span
 
 ESTIMATED = "This is read from the Compose file. The audit goes by the ports, connections and files that it sees."
 UNMATCHED = "matches no experiment of this plan. Unless the running copy shows one, the audit will refuse it."
@@ -61,7 +61,12 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
         print(f"  {why}")
     print(f"  volumes: new and empty; bind mounts to copy: {', '.join(copied) or 'none'}")
     if emptied := labels.emptied_directories(project):
-        print(f"  they start empty: {', '.join(emptied)}")
+        print(f"  without their content: {', '.join(emptied)}")
+    for name in project.services:
+        if labels.first_start_command(project, name):
+            print(f"  {name} has a command for its first start")
+        if (timeout_s := labels.start_timeout_s(project, name)) != labels.START_S:
+            print(f"  {name} may take {span(timeout_s)} to start")
     for name, owner in project.sidecars().items():
         print(f"  {name} shares the network of {owner}, and gets no faults of its own")
     print(f"  it can reach: {', '.join(['itself', *subject.allowed])}")

@@ -31,6 +31,8 @@ FACTOR_A_CORE = 8
 FACTOR_MAX = 100
 """The kernel allows no more."""
 EMPTYING_S, LOOK_S = 600.0, 0.5
+RETURN_S = 20.0
+"""The engine makes a group again if it is still starting a container for a controller that has died."""
 FAILURES = (HostError, RuntimeFailed, DockerException, OSError)
 
 
@@ -108,10 +110,17 @@ def guard(weight: Weight, origins: dict[str, str]) -> None:
     with suppress(*FAILURES), holding(weight), _agent() as host:
         host.call("drop_weight", name=weight.name, origins=origins)
     deadline_s = time.monotonic() + EMPTYING_S
-    while not _end(weight.name, origins) and time.monotonic() < deadline_s:
+    while time.monotonic() < deadline_s:
+        if _end(weight.name, origins) and not _returns(weight.name):
+            return
         time.sleep(LOOK_S)
         while any(map(weights.members_of, weights.directories_of(weight.name))) and time.monotonic() < deadline_s:
             time.sleep(LOOK_S)
+
+
+def _returns(name: str) -> bool:
+    time.sleep(RETURN_S)
+    return bool(weights.directories_of(name))
 
 
 if __name__ == "__main__":

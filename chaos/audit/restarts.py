@@ -48,7 +48,12 @@ class Restarts:
         """The same after a fault. A service that has not come back would hardly do so now."""
         if troubles := self.troubles(list(chain.from_iterable(self._layout.callers_and_caches)), CHECK_S):
             raise NotRestarted(_in_words(troubles))
-        self.restart_callers()
+        # One that the fault has left hanging says nothing about how it usually stops.
+        stops = dict(self._sandbox.stops)
+        try:
+            self.restart_callers()
+        finally:
+            self._sandbox.stops = stops
 
     def restart(self, waves: Sequence[Sequence[str]]) -> None:
         """Stop some services, and start them wave by wave."""

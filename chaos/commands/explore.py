@@ -29,6 +29,11 @@ def _not_for_the_simulator(seed: int | None) -> InputError:
     return InputError("--seed is not for the simulator", hint=hint)
 
 
+Repeats = Annotated[
+    int | None, typer.Option("--repeat", min=0, max=1000, help=f"Plays of the shrunk playbook; by default, {REPEATS}.")
+]
+
+
 @app.command()
 def explore(
     files: Annotated[
@@ -39,10 +44,7 @@ def explore(
         str | None, typer.Option("--for", help=f"How long to begin new schedules; by default, {SEARCH}.")
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Of the first schedule; by default, a random one.")] = None,
-    repeats: Annotated[
-        int | None,
-        typer.Option("--repeat", min=0, max=1000, help=f"Plays of the shrunk playbook; by default, {REPEATS}."),
-    ] = None,
+    repeats: Repeats = None,
     resume: Annotated[Path | None, typer.Option(metavar="DIRECTORY", help="Go on with an earlier search.")] = None,
     in_place: Annotated[
         bool, typer.Option("--in-place", help="Break the running system itself, not a private copy.")

@@ -139,7 +139,7 @@ def audit(
     subject.leave_to_a_controller(out)
     if playbook and targets:
         _play_one(subject, playbook, targets, out, as_json=as_json)
-    directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
+    directory = _new_directory(out)
     result = Audit(
         project=subject.project.name,
         directory=str(directory),
@@ -151,9 +151,14 @@ def audit(
         alert_within_s=alert_within_s,
         untested=[*(gap.as_untested(only) for gap in gaps), *_left_out(subject)],
     )
-    make_directory(directory)
     _conduct(subject, traffic, only, limits, result)
     _finish(result, as_json=as_json, as_markdown=as_markdown)
+
+
+def _new_directory(out: Path) -> Path:
+    directory = out / time.strftime(f"%Y%m%dT%H%M%SZ-audit-{secrets.token_hex(2)}", time.gmtime())
+    make_directory(directory)
+    return directory
 
 
 def _check_rehearsals(subject: Subject, rehearsals: Rehearsals, *, may_have_journeys: bool) -> None:

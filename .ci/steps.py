@@ -282,8 +282,14 @@ STEPS = {
         Step(
             "drills",
             16,
-            slow("-n 2 tests/e2e/drills"),
+            slow("-n 2 tests/e2e/drills --ignore=tests/e2e/drills/test_deck.py"),
             "chaos/{commands/drills,engine/drill} docs/examples/shop/drills playbooks/drills reports/drill",
+        ),
+        Step(
+            "decks",
+            9,
+            slow("-n 2 tests/e2e/drills/test_deck.py"),
+            "chaos/{drills,faults/changes,machines/docker/compose.py,machines/players_files.py,systems/crowds.py}",
         ),
         # They allow no failed request, and on a busy host a read that runs into its router's deadline is one.
         Step("releases", 17, slow("tests/e2e/test_releases.py"), "cluster/{gameday/releases,sim/releases}"),

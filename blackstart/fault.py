@@ -50,6 +50,8 @@ class Spec:
     """Waits briefly for the best instant. The nemesis calls it after all preparations, just before the change."""
     may_be_repaired: bool = False
     """Whether people may end it early, as in a drill. That is then the result, and no mismatch."""
+    was_repaired: Callable[[], bool] = lambda: False
+    """Whether they have."""
 
 
 class FaultDescription(ABC, Generic[OptionsT]):
@@ -112,6 +114,8 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
     """Whether a permanent fault also has a part that lasts, and is reverted."""
     overrides: ClassVar[bool] = False
     """Whether it may be injected on top of a fault that occupies the same thing, on nodes that Blackstart owns."""
+    stays_if_repaired: ClassVar[bool] = False
+    """Whether its undo is left out once a drill's players have mitigated it, since it could break their repair."""
     includes_clients: ClassVar[bool] = False
     """Whether selecting a zone also selects the zone's load drivers."""
     roles: ClassVar[tuple[str, ...]] = ()

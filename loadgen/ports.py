@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import ssl
@@ -39,6 +40,8 @@ def destination(orders: Orders, host: str, port: int) -> tuple[str, int]:
     for node in orders.nodes:
         if node.role == role and node.address:
             return node.address, int(inside)
+    if orders.is_drill:
+        raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
     raise ConnectionRefusedError(f"{role} is off")
 
 

@@ -8,10 +8,12 @@ from pathlib import Path
 from reports.checkers.plug_ins import installed
 from reports.checkers.registry import checks
 from reports.drill.account import Account
+from reports.drill.marks import GRADES
 from reports.judge import Evidence, gather, judge
+from reports.render.impact_chart import impact_chart
 from reports.render.junit import junit
 from reports.render.page import render
-from reports.render.postmortem import postmortem
+from reports.render.postmortem import CHART, postmortem
 from reports.rundir import CheckResult, RunDir, RunDirError, Verdict
 
 
@@ -36,9 +38,19 @@ def publish(evidence: Evidence, verdict: Verdict) -> None:
     run = evidence.run
     run.junit.write_bytes(junit(verdict))
     run.report.write_text(render(evidence, verdict), encoding="utf-8")
-    if verdict.incident is not None:
-        account = Account(evidence.plan, verdict, verdict.incident, evidence.events, evidence.entries)
-        run.postmortem.write_text(postmortem(account), encoding="utf-8")
+    publish_draft(evidence, verdict)
+
+
+def publish_draft(evidence: Evidence, verdict: Verdict) -> None:
+    """Write the post-mortem draft of a drill, with its chart."""
+    if verdict.incident is None:
+        return
+    run = evidence.run
+    account = Account(evidence.plan, verdict, verdict.incident, evidence.events, evidence.entries)
+    run.postmortem.write_text(postmortem(account), encoding="utf-8")
+    if verdict.incident.harm_s is not None:
+        meter = evidence.of_incident().meter(account.injected_wall - verdict.incident.zero_wall)
+        run.postmortem.with_name(CHART).write_text(impact_chart(account, meter.by_second()), encoding="utf-8")
 
 
 def unrepeatable(run: RunDir) -> list[CheckResult]:
@@ -58,7 +70,12 @@ def stored_verdict(run: RunDir) -> Verdict:
 
 
 def publish_entries(path: Path) -> None:
-    """Bring the report and the post-mortem draft of a drill that has ended up to date with its timeline."""
-    if (path / "verdict.json").exists():
-        run = RunDir.open(path)
-        publish(gather(run), stored_verdict(run))
+    """Bring the results of a drill that has ended up to date with its timeline. Only a grade changes its verdict."""
+    if not (path / "verdict.json").exists():
+        return
+    run = RunDir.open(path)
+    evidence, verdict = gather(run), stored_verdict(run)
+    if any(entry.mark in GRADES for entry in evidence.entries):
+        verdict = judge(evidence, also=unrepeatable(run))
+        run.write_verdict(verdict)
+    publish(evidence, verdict)

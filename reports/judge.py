@@ -26,6 +26,7 @@ from reports.checkers.evidence import History
 from reports.checkers.registry import run_checks
 from reports.drill import expectations as response_expectations
 from reports.drill.incident import Sources, incident_in
+from reports.drill.player_steps import STARTING, step_of
 from reports.drill.secrecy import is_drill
 from reports.named_results import with_named_results
 from reports.pressure import HostPressure
@@ -84,6 +85,9 @@ class Evidence:
     def start_ns(self) -> int:
         """Boot-clock nanoseconds at which the run began."""
         return self.history.start_ns
+
+    def of_incident(self) -> Sources:
+        return Sources(self.events, self.entries, self.load, self.skipped, self.start_ns)
 
 
 def gather(run: RunDir) -> Evidence:
@@ -183,14 +187,15 @@ def judge(
         alerts=None if watched is None else review(watched, faults, evidence.load, evidence.start_ns),
     )
     if is_drill(plan):
-        draft = _with_incident(draft, evidence, watched)
+        draft = _with_incident(draft, evidence, watched, was_host_busy=bool(busy))
     verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, draft, reason)), accepted)
     return with_named_results(msgspec.structs.replace(verdict, why=_explanation(verdict, busy)), plan)
 
 
-def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None) -> Verdict:
-    sources = Sources(evidence.events, evidence.entries, evidence.load, evidence.skipped, evidence.start_ns)
-    incident = incident_in(sources, draft)
+def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None, *, was_host_busy: bool) -> Verdict:
+    incident = incident_in(evidence.of_incident(), draft)
+    if incident is not None:
+        incident = msgspec.structs.replace(incident, was_host_busy=was_host_busy)
     response = list(response_expectations.grade(evidence.plan.expect.get("response", {}), incident, watched))
     if draft.ended != "completed":
         response = [_cut_short(promise, draft.ended) for promise in response]
@@ -233,7 +238,10 @@ def _unwatched_alerts(events: Sequence[Event]) -> Iterator[Claim]:
     watched = watched_in(events)
     if watched is None or not watched.gaps:
         return
-    restarts_s = [event["t"] for event in events if event.get("event") == "restart"]
+    restarts_s = []
+    for event in events:
+        if (step := step_of(event)) and step.kind in STARTING:
+            restarts_s.append(event["t"] - (event["wall"] - step.ended_wall))
     unexplained = [gap for gap in watched.gaps if not any(gap.ends_with_restart(at_s) for at_s in restarts_s)]
     text = f"the alerts were not watched throughout: {(unexplained or watched.gaps)[0].text}"
     if unexplained:

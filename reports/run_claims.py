@@ -13,6 +13,7 @@ import msgspec
 
 from blackstart.claims import Claim, Stop, as_id, decide
 from reports import wording
+from reports.drill.secrecy import is_drill
 from reports.rundir import CheckResult, Expectation, FaultRecord, Plan, Verdict
 from reports.rundir.verdict import STATES
 
@@ -67,7 +68,10 @@ def _claims(draft: Verdict, plan: Plan, reason: str, gaps: Sequence[Claim]) -> I
     if draft.ended == "error":
         yield Claim("platform", "untested", f"the platform failed: {reason}")
     yield from gaps
-    yield from _of_results(draft)
+    for claim in _of_results(draft):
+        if is_drill(plan) and claim.id in OF_THE_PLATFORM and claim.state == "refuted":
+            claim = replace(claim, state="untested")  # a drill's verdict is on the team
+        yield claim
     for name in plan.extra.get("left_out", ()):
         yield Claim(name, "untested", "the playbook or a flag leaves it out", excluded=True)
     for claim in (*_of_load(plan, draft), *_of_faults(draft.faults), *_of_system(draft)):

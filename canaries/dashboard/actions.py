@@ -16,7 +16,8 @@ from canaries.dashboard.endpoints.acting import FORM, WantedAction, act
 from canaries.dashboard.endpoints.tiles import Problem
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.words import each_of
-from reports.rundir.entries import Mark, add_entry
+from reports.drill.marks import enter
+from reports.rundir.entries import Entry, Mark
 from reports.rundir.playing import abort
 
 BODY_MAX: Final = 4096
@@ -59,7 +60,7 @@ async def abort_shown(request: Request, source: ShownRun) -> None:
         raise Refused(409, "This run cannot be aborted: it is already ending, or is not running.")
 
 
-async def add_to_shown(request: Request, source: ShownRun, marks: Sequence[Mark]) -> None:
+async def add_to_shown(request: Request, source: ShownRun, marks: Sequence[Mark]) -> Entry:
     """Add an entry to the drill's timeline. Raises :class:`Refused`."""
     entry = await _body_of(request, NewEntry, '{"who": NAME, "mark": MARK, "text": TEXT}', ENTRY_BODY_MAX)
     if entry.mark not in marks:
@@ -67,7 +68,7 @@ async def add_to_shown(request: Request, source: ShownRun, marks: Sequence[Mark]
     if source.follower is None:
         raise Refused(409, "The drill has not begun yet.")
     try:
-        add_entry(source.follower.path, entry.who, entry.mark, entry.text)
+        return await asyncio.to_thread(enter, source.follower.path, entry.who, entry.mark, entry.text)
     except InputError as error:
         raise Refused(400, f"Nothing was added: {error.message}.") from error
     except OSError as error:

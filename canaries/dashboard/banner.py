@@ -106,8 +106,8 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
         return of_endpoints(state, endpoints)
     firing, faults = state.firing(), state.active_faults()
     causes = "; ".join(struck(state, fault) for fault in faults[:3]) or full_disks(state)
-    if state.incident in ENDINGS:
-        return Banner(*ENDINGS[state.incident], "The data is being checked, and the verdict follows.")
+    if of_drill := _of_drill(state):
+        return of_drill
     if state.is_of_own_system:
         return of_own_system(state, seen, causes)
     if firing and not state.canaries_ended:
@@ -137,17 +137,35 @@ def banner(state: PageState, seen: FileSigns, lately: Lately, endpoints: Endpoin
     return Banner("plain", "Waiting", "Nothing has been recorded yet.", "" if state.plan else BEGIN)
 
 
+def _of_drill(state: PageState) -> Banner | None:
+    """The stages of a drill at which the load's health is not the news. Only its facilitator learns of the last two."""
+    if state.is_in_lobby:
+        return Banner("plain", "Lobby", "The drill has not begun.", "Read the briefing, and try your shell.")
+    if state.incident == "mitigated" and state.deadline is not None:
+        return Banner(*ENDINGS[state.incident], "Set the marks that are missing, or close the diagnosis.")
+    if state.incident in ENDINGS:
+        return Banner(*ENDINGS[state.incident], "The data is being checked, and the verdict follows.")
+    if state.incident == "harmless":
+        return Banner("warn", "No harm", "The fault has hurt nobody so far.", "Abort the drill, and rehearse it.")
+    if state.incident == "postponed" and not state.faults:
+        return Banner("warn", "Postponed", "The fault is due, and waits.", f"First, {state.postponed_why}.")
+    return None
+
+
 def of_own_system(state: PageState, seen: FileSigns, causes: str) -> Banner:
     """The banner of a game day on the user's system, in their words."""
     if state.phase in DOING or not state.phases_begun or has_load_ended(state):
         word = state.phase.replace("-", " ").capitalize() or "Waiting"
         return Banner("plain", word, DOING_TO_OWN_SYSTEM.get(state.phase, DOING.get(state.phase, "")))
-    harm = _harm_to_routes(route_cards(state.own, seen.now_s))
+    cards = route_cards(state.own, seen.now_s)
+    harm = _harm_to_routes(cards)
     cause = f"{causes}." if causes else ""
     firing = [*(alert.name for alert in state.own.firing()), *(alarm.name for alarm in state.firing())]
     if names := list(dict.fromkeys(firing)):
         return Banner("bad", "Alert", agreeing(shortened(names), "is firing."), f"{harm} {cause}".strip())
     calm = _calm(state)
+    if harm and not any(card["latency"] for card in cards):  # which only a success has
+        return Banner("bad", "Outage", harm, f"{cause} {calm}".strip())
     if harm:
         return Banner("warn", "Degraded", harm, f"{cause} {calm}".strip())
     if cause:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -47,6 +47,8 @@ class OwnSystem:
 
     def __init__(self) -> None:
         self.routes: dict[str, RouteHistory] = {}
+        self.left_out: list[str] = []
+        """The routes that a drill does not judge, since they have failed before its fault."""
         self.watched: Watched | None = None
         """None unless a Prometheus is watched."""
         self.is_watching = False
@@ -56,8 +58,15 @@ class OwnSystem:
 
     def take_routes(self, t: float, routes: Mapping[str, Any]) -> None:
         for name, count in msgspec.convert(routes, dict[str, RouteCount], str_keys=True).items():
+            if name in self.left_out:
+                continue
             if name in self.routes or len(self.routes) < ROUTES_MAX:
                 self.routes.setdefault(name, RouteHistory()).add(t, count)
+
+    def leave_out(self, routes: Iterable[str]) -> None:
+        for name in map(str, routes):
+            self.left_out.append(name)
+            self.routes.pop(name, None)
 
     def take_watch(self, event: Mapping[str, Any]) -> None:
         state = event["state"]

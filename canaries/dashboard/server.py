@@ -39,6 +39,7 @@ from canaries.dashboard.words import FileSigns, each_of, local_time, zones_of
 from canaries.history.series import StoredStretch
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer
+from reports.drill.marks import EARLY_HEADER, TOO_EARLY
 from reports.phrases import ago, shortened, span
 from reports.render import layout
 from reports.render.picture.shares import milliseconds, shown, tone_of
@@ -65,8 +66,12 @@ BUTTONS: Final = {
     "note": "Add note",
     "acknowledged": "Acknowledge",
     "cause-found": "Cause found",
+    "close": "Close diagnosis",
     "action-item": "Action item",
     "hint": "Give hint",
+    "cause-right": "Cause is right",
+    "cause-wrong": "Cause is wrong",
+    "more-time": "Add time",
     "reveal": "Reveal…",
 }
 
@@ -177,10 +182,11 @@ class Board:
         # The number last: a page that is told it, in another thread, must have got all panels that carry it.
         self.context, self.panels, self.number = context, panels, number
 
-    def page(self, nonce: str, marks: Sequence[str] = ()) -> str:
-        """Render the dashboard's complete HTML page, with a button for each of the ``marks`` of a drill."""
+    def page(self, nonce: str, marks: Sequence[str] = (), offers: Mapping[str, str] | None = None) -> str:
+        """Render the dashboard's complete HTML page, with the buttons for a drill's ``marks``, and its ``offers``."""
         sections = {name: Markup(self.panels[name][1]) for name in SECTIONS}
-        context = self.context | {"sections": sections, "marks": marks, "buttons": BUTTONS}
+        buttons = {mark: BUTTONS[mark] for mark in marks if mark in BUTTONS}
+        context = self.context | {"sections": sections, "buttons": buttons, "offers": offers or {}}
         return self._document("page", context, nonce, "actions.js", "monitor/rows.js", "dashboard.js")
 
     def data(self) -> dict[str, Any]:
@@ -259,6 +265,8 @@ class Site(NamedTuple):
     access: Access
     on_entry: Callable[[], None] = lambda: None
     """Called in a thread, after something was added to a drill's timeline."""
+    offers: Mapping[str, str] = {}
+    """What a drill's players need, by name: a URL or a command."""
 
 
 def routes_of(site: Site, board: Board) -> list[Route]:
@@ -266,7 +274,7 @@ def routes_of(site: Site, board: Board) -> list[Route]:
 
     async def page(request: Request) -> Response:
         nonce = secrets.token_urlsafe(16)
-        return html(board.page(nonce, access.marks), nonce)
+        return html(board.page(nonce, access.marks, site.offers), nonce)
 
     async def endpoint(request: Request) -> Response:
         chosen = request.query_params.get("range", DEFAULT_RANGE)
@@ -300,8 +308,10 @@ def routes_of(site: Site, board: Board) -> list[Route]:
 
     async def entries(request: Request) -> Response:
         access.admit_entry(request)
-        await add_to_shown(request, source, access.marks)
+        entry = await add_to_shown(request, source, access.marks)
         await asyncio.to_thread(site.on_entry)
+        if entry.is_early:
+            return PlainTextResponse(f"{TOO_EARLY}\n", status_code=201, headers={**HEADERS, EARLY_HEADER: "1"})
         return PlainTextResponse("It was added to the timeline.\n", status_code=201, headers=HEADERS)
 
     async def actions(request: Request) -> Response:

@@ -65,7 +65,11 @@ class PageState(SystemState):
     shared_timeline: deque[Row] = field(default_factory=lambda: deque(maxlen=ROWS_MAX))
     _measured_rows: MeasuredRows = field(default_factory=MeasuredRows)
     incident: str = ""
-    """A drill's last step: ``harm``, ``mitigated`` or ``expired``."""
+    """A drill's last step, such as ``harm``, ``mitigated`` or ``expired``."""
+    postponed_why: str = ""
+    is_in_lobby: bool = False
+    deadline: tuple[str, float] | None = None
+    """What the players of a drill have time for, and until when."""
     harmed_routes: list[str] = field(default_factory=list)
     unknown_routes: list[str] = field(default_factory=list)
     """Both keep a drill's incident from being mitigated."""
@@ -245,6 +249,8 @@ class PageState(SystemState):
                 self.phase = ""
         else:
             self.phase = name
+            if name in ("rollback", "quiesce"):
+                self.is_in_lobby, self.deadline = False, None
             if len(self.phases_begun) < PHASES_MAX:
                 self.phases_begun[name] = t
             self._say(t, "phase", name.replace("-", " "))
@@ -290,7 +296,16 @@ class PageState(SystemState):
         self.own.take_watch(event)
 
     def _incident(self, t: float, event: Mapping[str, Any]) -> None:
-        self.incident = str(event["state"])
+        self.incident, self.postponed_why = str(event["state"]), str(event.get("why", ""))
+        if self.incident in ("mitigated", "expired"):
+            self.deadline = None
+
+    def _lobby(self, t: float, event: Mapping[str, Any]) -> None:
+        self.is_in_lobby = event["state"] == "open"
+        self.own.leave_out(event.get("left_out", ()))
+
+    def _deadline(self, t: float, event: Mapping[str, Any]) -> None:
+        self.deadline = str(event["of"]), sane(event["until_s"])
 
     def _awaited(self, t: float, event: Mapping[str, Any]) -> None:
         self.harmed_routes = list(map(str, event["harmed"]))
@@ -360,6 +375,8 @@ _HANDLERS = {
     "alerts": PageState._alerts,
     "incident": PageState._incident,
     "awaited": PageState._awaited,
+    "lobby": PageState._lobby,
+    "deadline": PageState._deadline,
     "canaries": PageState._canaries,
     "customers": PageState._customers,
     "notify": PageState._notify,

@@ -69,7 +69,7 @@ def page(state: PageState, seen: FileSigns) -> dict[str, Any]:
         "places": to_builtins(state.places.places) if state.places and judged else [],
         "actions": [action._asdict() for action in state.actions],
         "own": own_system(state, now_s, is_live=watched and not has_load_ended(state)),
-        "drill": drill(state),
+        "drill": drill(state, now_s),
         "phases": phases(state),
         "coming": coming(state, now_s) if watched else [],
         "zones": [zone(state, picture.zone(az), lately, now_s, watched=watched) for az in cards],

@@ -14,7 +14,7 @@ from chaos.commands import remote
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, ListedFault, deployer, installed_deployer
 from chaos.commands.operating.environment import TargetsOption, refuse_contradictions
 from chaos.commands.options import AsJson, ClusterOption, ForceOption
-from chaos.commands.terminal import results
+from chaos.commands.terminal import console, results
 from chaos.engine.environment import AdHocTarget
 from chaos.faults.registry import faults
 from chaos.machines.record import known_ids, load
@@ -23,6 +23,7 @@ from chaos.nemesis.availability import listed, missing
 from chaos.nemesis.lockout import refuse_if_locked
 from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
+from reports.phrases import counted
 
 app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
 OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
@@ -95,6 +96,9 @@ def heal(
     cluster: ClusterOption = None,
     targets: TargetsOption = None,
     force: ForceOption = False,
+    dismiss: Annotated[
+        bool, typer.Option("--dismiss", help="Forget the faults whose undo fails; whatever they have changed stays.")
+    ] = False,
     as_json: AsJson = False,
 ) -> None:
     """Undo every fault that the journal knows of; idempotent, also after the controller was killed."""
@@ -111,7 +115,10 @@ def heal(
         if not done:
             others = "; blackstart fault list shows those of other files" if what == "targets" else ""
             out.print(f"{what} {name}: no fault is active{others}", markup=False)
-    if stuck:
+    if stuck and dismiss:
+        target.dismiss_all()
+        console().print(f"{counted(len(stuck), 'fault is', 'faults are')} forgotten, and not undone", markup=False)
+    elif stuck:
         otherwise = f", or: {target.last_resort}" if target.last_resort else ""
         raise PlatformError(f"{len(stuck)} faults could not be undone; run it again{otherwise}")
 

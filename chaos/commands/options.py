@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Annotated
 
 import typer
@@ -18,19 +19,26 @@ ForceOption = Annotated[
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout.")]
 
 
-def _public_url(text: str) -> str:
-    """A host name alone means HTTPS."""
-    if not text:
-        return ""
-    url = text if "://" in text else f"https://{text}"
-    if not re.fullmatch(r"https?://[A-Za-z0-9.-]+(:\d{1,5})?(/[\w./~-]*)?", url):
-        raise InputError(f"--public-url {text} is not understood", hint="Write it like https://drill.example.com.")
-    return url.rstrip("/")
+def url_of_option(option: str) -> Callable[[str], str]:
+    """The callback of an option that takes a public URL. A host name alone means HTTPS."""
+
+    def checked(text: str) -> str:
+        if not text:
+            return ""
+        url = text if "://" in text else f"https://{text}"
+        match = re.fullmatch(r"https?://[A-Za-z0-9.-]+(?::(\d{1,5}))?(/[\w./~-]*)?", url)
+        if match is None or int(match[1] or 0) > 65535:
+            raise InputError(f"{option} {text} is not understood", hint="Write it like https://drill.example.com.")
+        return url.rstrip("/")
+
+    return checked
 
 
 PublicUrlOption = Annotated[
     str,
     typer.Option(
-        metavar="URL", callback=_public_url, help="Where your reverse proxy or tunnel offers the live page to others."
+        metavar="URL",
+        callback=url_of_option("--public-url"),
+        help="Where your reverse proxy or tunnel offers the live page to others.",
     ),
 ]

@@ -47,7 +47,7 @@ def plan(
     private_copy = PrivateCopy.of(targets, compose, profiles, skipped, allowed)
     with ExitStack() as stack:
         if private_copy is not None:
-            environment = stack.enter_context(private_copy.started_for(playbook, values or ()))
+            environment = stack.enter_context(private_copy.started_for([playbook], values or ()))
         prepared = environment.prepare(playbook, seed, values or ())
         warnings = environment.examine(prepared)
     if as_json:

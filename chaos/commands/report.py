@@ -25,7 +25,7 @@ from chaos.commands.show import COLOURS
 from chaos.commands.terminal import console, results
 from chaos.commands.which_run import HELP, directory_of, game_day
 from reports.checkers.registry import checks
-from reports.conclude import publish, stored_verdict, unrepeatable
+from reports.conclude import publish, publish_draft, stored_verdict, unrepeatable
 from reports.figures import NOT_RECORDED
 from reports.judge import Evidence, gather, judge
 from reports.named_results import with_named_results
@@ -100,6 +100,9 @@ def recheck(
         directory.write_verdict(verdict)
         publish(evidence, verdict)
         out.print(f"written to {directory.path}")
+    elif before is None and verdict.incident is not None:  # its controller has died, and nothing is replaced
+        publish_draft(evidence, verdict)
+        out.print(f"post-mortem draft: {directory.postmortem}", markup=False, soft_wrap=True)
     if as_json:
         print(msgspec.json.encode(verdict).decode())
     raise typer.Exit(verdict.exit_code)

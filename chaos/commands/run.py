@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import msgspec
 import typer
@@ -18,6 +19,7 @@ from chaos.commands import remote
 from chaos.commands.compose.flags import Allowed, ComposeOption, Profiles, Skipped
 from chaos.commands.compose.private_copy import PrivateCopy
 from chaos.commands.deployer import GIVE_TARGETS, REINSTALL, Replay, SeededBug, deployer
+from chaos.commands.drills.flags import Addresses, ApplicationPort, ApplicationUrl, Rehearse
 from chaos.commands.following.ending import show_ending
 from chaos.commands.following.live import Display, page_line
 from chaos.commands.following.run_page import NAME as LIVE_PAGE
@@ -29,8 +31,7 @@ from chaos.commands.operating.environment import RunningOption, TargetsOption, V
 from chaos.commands.options import ForceOption, PublicUrlOption
 from chaos.commands.repeat import repeat
 from chaos.commands.show import show_hidden_plan, show_plan
-from chaos.commands.terminal import at_terminal, console, results
-from chaos.commands.watching.dashboard import bound
+from chaos.commands.terminal import console, results
 from chaos.commands.watching.receivers import Receivers
 from chaos.engine.environment import Environment
 from chaos.engine.game import GameDay
@@ -38,8 +39,9 @@ from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.docker import engine
 from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
-from reports.drill.secrecy import public_event
+from reports.drill.secrecy import event_for_terminal, public_event
 from reports.phrases import counted, sentence
 from reports.rundir import Verdict
 
@@ -54,7 +56,8 @@ app = typer.Typer(add_completion=False)
 PlaybookArgument = Annotated[
     str,
     typer.Argument(
-        help="A playbook file, the name of one that comes with Blackstart, or what explore has saved. "
+        help="A playbook file, the name of one that comes with Blackstart, what explore has saved, "
+        "or a directory of drills to draw from. "
         "Without it, the error lists the catalogue.",
         callback=require_playbook,
         show_default=False,
@@ -99,6 +102,9 @@ def run(
     cpu_weight: CpuWeight = None,
     port: PortOption = 0,
     public_url: PublicUrlOption = "",
+    rehearse: Rehearse = False,
+    application_port: ApplicationPort = 0,
+    application_url: ApplicationUrl = "",
     compose: ComposeOption = None,
     profiles: Profiles = None,
     skipped: Skipped = None,
@@ -112,45 +118,108 @@ def run(
     flags = remote.flags_of(context, namespace, image, storage_class)
     environment = environment_of(runtime, cluster, targets, flags, plant=plant, keep=keep)
     private_copy = PrivateCopy.of(targets, compose, profiles, skipped, allowed)
+    addresses = Addresses(port, public_url, application_port, application_url)
+    addresses.check()
+    if not dry and out.exists() and not out.is_dir():
+        raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
+    if rehearse:
+        raise typer.Exit(_rehearse(playbook, private_copy, values or (), out, cpu_weight, as_json=as_json, dry=dry))
+    if _is_deck(playbook):
+        from chaos.commands.drills.decks import drawn
+
+        playbook, seed = drawn(Path(playbook), seed, values or (), out)
     scenario = None if cluster or targets else deployer(GIVE_TARGETS).scenario(playbook)
     _refuse_conflicts(runtime, repeats, notify, accept, keep=keep, is_scenario=scenario is not None)
     if scenario is not None:
         raise typer.Exit(scenario(Replay(runtime, seed, plant, out, dry, as_json)))
     planted = deployer(REINSTALL).seeded_bug(plant) if plant is not None else None
     options = _with_seeded_bug(RunOptions(out=out, keep=keep, accepted=accept or ()), planted)
-    if not dry and out.exists() and not out.is_dir():
-        raise InputError(f"--out {out} is a file", hint="Give a directory; it is created if it does not exist.")
     with ExitStack() as stack:
         if private_copy is not None:
-            if port and not (dry or repeats):
-                bound(port).close()  # a port that is taken is refused before the copy takes its time to start
-            environment = stack.enter_context(private_copy.started_for(playbook, values or (), out, cpu_weight))
+            if not (dry or repeats):
+                addresses.refuse_taken_ports()  # before the copy takes its time to start
+            environment = stack.enter_context(private_copy.started_for([playbook], values or (), out, cpu_weight))
         prepared = environment.prepare(playbook, seed, values or ())
-        people = results() if dry else console()
-        audience = audience_of(notify, prepared, people, silence=silence)
+        manner = Manner(
+            runtime, values or (), addresses, notify, repeats, cpu_weight, silence, dry, force, no_human, as_json
+        )
+        _conduct(playbook, environment, prepared, options, planted, manner)
+
+
+class Manner(NamedTuple):
+    """The options of ``run`` that say how a prepared playbook is played."""
+
+    runtime: str | None
+    values: Sequence[str]
+    addresses: Addresses
+    notify: str | None
+    repeats: int | None
+    cpu_weight: bool | None
+    silence: bool
+    dry: bool
+    force: bool
+    no_human: bool
+    as_json: bool
+
+
+def _conduct(
+    playbook: str,
+    environment: Environment,
+    prepared: Prepared,
+    options: RunOptions,
+    planted: SeededBug | None,
+    manner: Manner,
+) -> None:
+    addresses, no_human, is_drill = manner.addresses, manner.no_human, prepared.playbook.is_drill
+    people = results() if manner.dry else console()
+    audience = audience_of(manner.notify, prepared, people, silence=manner.silence)
+    with ExitStack() as stack:
         page = None
-        if not (dry or repeats or prepared.playbook.is_drill) and _can_be_watched(runtime):
-            page = stack.enter_context(RunPage(port, public_url).served())
+        if not (manner.dry or manner.repeats or is_drill) and _can_be_watched(manner.runtime):
+            page = stack.enter_context(RunPage(addresses.port, addresses.public_url).served())
             people.print(page_line(LIVE_PAGE, page.url), soft_wrap=True)
-        _announce(prepared, planted, people, dry=dry, as_json=as_json)
-        if dry:
+        _announce(prepared, planted, people, dry=manner.dry, as_json=manner.as_json)
+        if manner.dry:
             return
-        environment.confirm(force=force)
-        if not keep:  # or the cluster would keep the weight
-            stack.enter_context(weighted_for(environment, prepared, cpu_weight))
-        if repeats:
+        environment.confirm(force=manner.force)
+        if not options.keep:  # or the cluster would keep the weight
+            stack.enter_context(weighted_for(environment, prepared, manner.cpu_weight))
+        if manner.repeats:
             _refuse_questions(prepared, no_human=no_human)
-            player = Player(environment, options, values or ())
-            raise typer.Exit(repeat(player, playbook, prepared.seed, repeats, as_json=as_json))
+            player = Player(environment, options, manner.values)
+            raise typer.Exit(repeat(player, playbook, prepared.seed, manner.repeats, as_json=manner.as_json))
         drill = None
-        if prepared.playbook.is_drill and runtime != "simulated":
-            drill = stack.enter_context(_hosted(environment, prepared, port, public_url, people, no_human=no_human))
-        elif page is None and (port or public_url):
+        if is_drill and manner.runtime != "simulated":
+            drill = stack.enter_context(_hosted(environment, prepared, addresses, people, no_human=no_human))
+        elif page is None and (addresses.port or addresses.public_url):
             raise InputError(NO_PAGE, hint=USE_DASHBOARD)
         game, verdict = play(
             environment, prepared, options, people, audience, no_human=no_human, drill=drill, page=page
         )
-        finish(game, verdict, as_json=as_json)
+        finish(game, verdict, as_json=manner.as_json)
+
+
+def _is_deck(playbook: str) -> bool:
+    """A directory may have the name of one of our playbooks."""
+    is_ours = "/" not in playbook and (PLAYBOOKS / f"{playbook}.yaml").is_file()
+    return Path(playbook).is_dir() and not is_ours
+
+
+def _rehearse(
+    name: str,
+    copy: PrivateCopy | None,
+    values: Sequence[str],
+    out: Path,
+    cpu_weight: bool | None,
+    *,
+    as_json: bool,
+    dry: bool,
+) -> int:
+    from chaos.commands.drills.decks import rehearse
+
+    if copy is None or dry:
+        raise InputError("--rehearse plays on a private copy", hint="Give --targets and --compose, and no --dry.")
+    return rehearse(name, copy, values, out, cpu_weight, as_json=as_json)
 
 
 def _refuse_conflicts(
@@ -176,11 +245,11 @@ def _can_be_watched(runtime: str | None) -> bool:
 
 
 def _hosted(
-    environment: Environment, prepared: Prepared, port: int, public_url: str, people: Console, *, no_human: bool
+    environment: Environment, prepared: Prepared, addresses: Addresses, people: Console, *, no_human: bool
 ) -> AbstractContextManager[HostedDrill]:
     from chaos.commands.drills.pages import hosted
 
-    return hosted(environment, prepared, port, public_url, people, waits=at_terminal() and not no_human)
+    return hosted(environment, prepared, addresses, people, has_players=not no_human)
 
 
 def _with_seeded_bug(options: RunOptions, planted: SeededBug | None) -> RunOptions:
@@ -232,16 +301,21 @@ def play(
     def tell(event: dict[str, Any]) -> None:
         if pages is not None and (event["event"], event.get("state")) == ("run", "begin"):
             pages.show(game.run.path)
-        visible = public_event(event) if prepared.playbook.is_hidden else event
-        if visible is None:
-            return
+        is_hidden = prepared.playbook.is_hidden
         try:
-            if audience is not None:
-                audience.hear(visible)
+            if audience is not None and (public := public_event(event) if is_hidden else event):
+                audience.hear(public)
         finally:
-            display.take(visible)
+            if shown := event_for_terminal(event) if is_hidden else event:
+                display.take(shown)
 
-    stop = StopRequest() if drill is None else drill.stop
+    stop = StopRequest()
+    if drill is not None:
+        from chaos.drills.draw import items_left_open
+
+        targets = str(prepared.topology_path.resolve()) if isinstance(prepared.subject, ExternalTarget) else ""
+        stop = drill.stop
+        options = replace(options, drill=drill.options._replace(open_items=items_left_open(options.out, targets)))
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:
         if page is not None:
             display.page_url = page.url

@@ -129,13 +129,8 @@ def show_hidden_plan(prepared: Prepared, out: Console) -> None:
 
 
 def time_text(prepared: Prepared) -> str:
-    """The limits of a hidden drill. That of the drawn fault alone could tell which one it is."""
-    shortest, longest = min(prepared.limits_s), max(prepared.limits_s)
-    limit = format_duration(longest)
-    if shortest < longest:
-        limit = f"{format_duration(shortest)} to {limit}"
     in_all = format_duration(prepared.playbook.safety.max_duration)
-    return f"at most {in_all} in all; the players have {limit} from the injection"
+    return f"at most {in_all} in all; the players have {prepared.limit_in_words} from the injection"
 
 
 def load_text(prepared: Prepared) -> str:

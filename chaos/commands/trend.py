@@ -22,6 +22,7 @@ from reports.rundir import Verdict
 
 app = typer.Typer(add_completion=False)
 
+ALL_DRILLS = "drills"
 ROWS = 20
 """The default number of runs in the terminal; the HTML page has all."""
 WIDTH = 6
@@ -33,12 +34,16 @@ SHOWN_OF_DRILLS = {"time_to_acknowledged": "noticed", "time_to_mitigated": "miti
 
 @app.command()
 def trend(
-    playbook: Annotated[str, typer.Argument(help="The name of a playbook that was played, or its file.")],
+    playbook: Annotated[
+        str, typer.Argument(help="The name of a playbook that was played, or its file; or 'drills', for all of them.")
+    ],
     out: Annotated[Path, typer.Option(help="Where its runs are.")] = Path("runs"),
     last: Annotated[int | None, typer.Option(min=1, metavar="N", help="Only the last N runs.")] = None,
 ) -> None:
     """Show a playbook's recovery and availability across runs, as a table and as an HTML page."""
     name = Path(playbook).stem if playbook.endswith((".yaml", ".yml")) else playbook
+    if Path(playbook).is_dir() and playbook not in _playbooks_below(out):  # a deck
+        name = ALL_DRILLS
     points = played(name, out, last)
     file = out / f"trend-{re.sub(r'[^A-Za-z0-9_.-]+', '-', name)}.html"
     try:
@@ -54,6 +59,14 @@ def trend(
     answer.print(f"page: {escape(str(file))}", soft_wrap=True)
 
 
+def _playbooks_below(out: Path) -> set[str]:
+    return {verdict.playbook for _, verdict in stored(out) if isinstance(verdict, Verdict)}
+
+
+def _belongs_to(verdict: Verdict, playbook: str) -> bool:
+    return verdict.playbook == playbook or (playbook == ALL_DRILLS and verdict.incident is not None)
+
+
 def played(playbook: str, out: Path, last: int | None) -> list[Point]:
     """The last runs of ``playbook`` in order of time. Raises :class:`InputError` if there is none."""
     points: list[Point] = []
@@ -61,7 +74,7 @@ def played(playbook: str, out: Path, last: int | None) -> list[Point]:
     for path, verdict in stored(out, newest_first=True):
         if not isinstance(verdict, Verdict):
             console().print(f"[yellow]left out:[/yellow] {escape(str(verdict))}", soft_wrap=True)
-        elif verdict.playbook != playbook:
+        elif not _belongs_to(verdict, playbook):
             others.add(verdict.playbook)
         else:
             points.append(point(path, verdict))
@@ -77,7 +90,8 @@ def table(points: Sequence[Point]) -> Table:
     """Build the trend table, one row per run in 80 columns. Longer bars mean more failed load or longer waits."""
     made = Table(box=None, padding=(0, 1, 0, 0), header_style="dim")
     made.caption, made.caption_justify = "longer bars are worse: more load unanswered, a longer wait", "left"
-    for title in ("began", "runtime", "commit", "verdict"):
+    has_several = len({each.verdict.playbook for each in points}) > 1
+    for title in ("began", *(["drill"] if has_several else ["runtime", "commit"]), "verdict"):
         made.add_column(title)
     columns = []
     shown = SHOWN_OF_DRILLS if any(each.verdict.incident for each in points) else SHOWN
@@ -89,7 +103,8 @@ def table(points: Sequence[Point]) -> Table:
     for number, each in enumerate(points):
         judged = each.verdict.verdict
         cells = [cell for key, drawn in columns for cell in (each.values[key].text, drawn[number])]
-        about = map(escape, (each.when.removeprefix("20"), each.verdict.runtime, each.commit))
+        setting = [each.verdict.playbook] if has_several else [each.verdict.runtime, each.commit]
+        about = map(escape, (each.when.removeprefix("20"), *setting))
         made.add_row(*about, f"[{COLOURS.get(judged, 'yellow')}]{judged}[/]", *cells)
     return made
 

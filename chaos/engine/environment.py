@@ -7,12 +7,18 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from blackstart.errors import InputError
+
 if TYPE_CHECKING:
+    from blackstart._shared.web.network import Connect
+    from chaos.engine.drill.options import Witness
     from chaos.engine.game import GameDay, Listener
     from chaos.engine.stop import StopRequest
     from chaos.engine.system import RunOptions
     from chaos.planning.prepare import Prepared
     from chaos.playbook import Playbook
+    from chaos.playbook.drill import ComposeStep, RollBackStep
+    from reports.rundir.events import Emit
 
 
 class Undone(NamedTuple):
@@ -22,6 +28,27 @@ class Undone(NamedTuple):
     kind: str
     name: str
     error: str | None
+
+
+class Application(NamedTuple):
+    """The way to a private copy's web application."""
+
+    origin: str
+    """That by which it knows itself, such as ``http://localhost:8080``."""
+    connect: Connect
+
+
+class Handover(NamedTuple):
+    """What the players of a drill get with its system. Only a private copy has any of it."""
+
+    shell: str = ""
+    """The command that they need first."""
+    witness: Callable[[Emit], AbstractContextManager[Witness]] | None = None
+    application: Application | None = None
+    take: Callable[[ComposeStep | RollBackStep], None] | None = None
+    """Takes a step as a player would. Raises ``PlatformError``."""
+    start_s: float = 0.0
+    """How long the system has taken to start."""
 
 
 class AdHocTarget(ABC):
@@ -43,6 +70,10 @@ class AdHocTarget(ABC):
 
     @abstractmethod
     def revert_all(self) -> list[Undone]: ...
+
+    def dismiss_all(self) -> None:
+        """Forget the faults that are still active, without reverting them. Raises ``InputError``."""
+        raise InputError("--dismiss is for the system in a target file", hint=self.last_resort or None)
 
 
 class Environment(ABC):
@@ -88,9 +119,9 @@ class Environment(ABC):
         """Whether the command is to take a CPU weight. Beside a system that somebody else runs, only on request."""
         return is_asked
 
-    def handed_over(self) -> AbstractContextManager[str]:
-        """Let the players of a drill work on the system. Yields the shell command that they need first, if any."""
-        return nullcontext("")
+    def handed_over(self) -> AbstractContextManager[Handover]:
+        """Let the players of a drill work on the system."""
+        return nullcontext(Handover())
 
     def check_suite(self, plans: Sequence[Prepared]) -> None:
         """Raise ``InputError`` if the playbooks cannot share a deployment."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from blackstart.errors import BlackstartError, Deviation, InputError, PlatformError
@@ -18,7 +18,9 @@ from blackstart.system import Summary
 from chaos.engine import records
 from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.drill.incident import IncidentWatch
+from chaos.engine.drill.lobby import WAIT_MAX_S, await_facilitator, failing_routes
 from chaos.engine.drill.restarts import RestartWatch
+from chaos.engine.load_recovery import BASELINE_S, requests_in
 from chaos.engine.method import Method
 from chaos.engine.pause import MethodPause
 from chaos.engine.steady import Monitor
@@ -144,7 +146,8 @@ class GameDay:
         self._phase("warm-up", self._warm_up)
         with self.system.host_sampled():
             self._phase("steady-before", self._steady_before)
-            self._phase("method", self._method)
+            with self._with_players():
+                self._phase("method", self._method)
             self._phase("steady-after", self._steady_after)
 
     def _backward(self) -> None:
@@ -271,26 +274,46 @@ class GameDay:
     def _method(self) -> None:
         assert self.method is not None
         self.monitor.faults_begin()
-        with self._incident_watched(self.method):
-            self.method.play(self.system.scheduler)
+        self.method.play(self.system.scheduler)
 
     @contextlib.contextmanager
-    def _incident_watched(self, method: Method) -> Iterator[None]:
+    def _with_players(self) -> Iterator[None]:
+        """Hold a drill's lobby, and within the block, watch its incident and what its players do."""
         if not self.playbook.is_drill:
             yield
             return
         assert self.parts is not None
-        restarts = RestartWatch(self.system.machine, self.emit)
-        well_for_s = self.playbook.drill_settings.well_for
-        method.incident = IncidentWatch(
-            well_for_s, self.parts.load, restarts, self.clock, self.run.start_boot_s, self.emit
-        )
-        # By itself, since a host that is slow to answer must not delay the stop conditions.
-        look_away = self.system.scheduler.keep_looking(restarts.look)
-        try:
+        assert self.method is not None
+        load, machine, options = self.parts.load, self.system.machine, self.options.drill
+        left_out = failing_routes(requests_in(load.recent(BASELINE_S)), self.parts.is_of_a_journey)
+        with contextlib.ExitStack() as stack:
+            witness = stack.enter_context(options.witness(self.emit)) if options.witness else None
+            witness = witness or RestartWatch(machine, self.emit)
+            # By itself, since a host that is slow to answer must not delay the stop conditions.
+            stack.callback(self.system.scheduler.keep_looking(witness.look))
+            self.method.incident = IncidentWatch(
+                self.playbook,
+                options,
+                load,
+                machine,
+                witness,
+                self.clock,
+                self.system.records,
+                self.monitor.prolong,
+                left_out,
+            )
+            self._lobby(left_out)
             yield
-        finally:
-            look_away()
+
+    def _lobby(self, left_out: Mapping[str, str]) -> None:
+        self.emit("lobby", state="open", left_out=left_out)
+        if self.options.drill.has_players and (ask := self._ask()):
+            began_s = self.clock.now()
+            self.monitor.prolong(WAIT_MAX_S)
+            await_facilitator(ask, self.clock)
+            self.monitor.prolong(self.clock.now() - began_s - WAIT_MAX_S)
+        self.stop.check()
+        self.emit("lobby", state="closed")
 
     def _steady_after(self) -> None:
         assert self.parts is not None

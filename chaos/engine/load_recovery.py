@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Final
 
@@ -69,7 +69,7 @@ class RecoveryWatch:
     """Follows a running load from ``now_boot_s`` on, and says what is harmed and what has recovered.
 
     ``before`` are the statistics from before the first fault, and ``during`` those from then until now. Nothing is
-    healthy before it has had ``calm_s`` seconds without harm.
+    healthy before it has had ``calm_s`` seconds without harm. The routes ``left_out`` are not judged.
     """
 
     def __init__(
@@ -80,9 +80,11 @@ class RecoveryWatch:
         before: Sequence[Line],
         during: Sequence[Line] = (),
         calm_s: float = 0.0,
+        left_out: Collection[str] = (),
     ) -> None:
-        earlier = requests_in(during)
-        self.baselines = baselines_with_later_routes(requests_in(before), earlier)
+        self._left_out = left_out
+        earlier = self._requests_in(during)
+        self.baselines = baselines_with_later_routes(self._requests_in(before), earlier)
         self.since = math.floor(now_boot_s)
         self.until = self.since
         """The second after the latest one that was judged."""
@@ -112,13 +114,16 @@ class RecoveryWatch:
 
     def requests(self) -> Requests:
         """All that were judged."""
-        return requests_in(list(self._lines.values()))
+        return self._requests_in(list(self._lines.values()))
+
+    def _requests_in(self, lines: Sequence[Line]) -> dict[str, list[Request]]:
+        return {route: sent for route, sent in requests_in(lines).items() if route not in self._left_out}
 
     def _judge(self, at: int, lines: Sequence[Line], overdue: int) -> None:
         new = {_name_of(line): line for line in lines if _name_of(line) not in self._lines}
         self._lines |= new
         waiting = overdue + sum(line["skipped"] for line in new.values())
-        requests = requests_in(list(new.values()))
+        requests = self._requests_in(list(new.values()))
         self._recovery.add(self._recovery.second_of(at), requests, of_no_route=Tally(waiting, slow=waiting))
         self.until = at + 1
 

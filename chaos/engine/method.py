@@ -8,6 +8,7 @@ not, because booting a zone takes seconds and must not delay the next action.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial, reduce
 from typing import Any, NamedTuple
 
@@ -22,7 +23,7 @@ from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.drill.incident import IncidentWatch
 from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work
+from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work, is_refusal
 from chaos.engine.view import View
 from chaos.faults.registry import faults
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt, unreported_groups
@@ -38,7 +39,6 @@ from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
-INCIDENT_POLL_S = 0.5
 MOMENT_POLL_S = 0.05
 CUE_POLL_S, CUE_WAIT_S = 0.001, 2.0
 ATTEMPTS_MAX = 4
@@ -158,6 +158,10 @@ class Method:
             for wait_s in self.procedures[action.kind].play(action, self._turn, self._under_fault):
                 yield self.clock.now() + wait_s
             return
+        if self.incident is not None:
+            due_s = self.clock.now()
+            yield from self.incident.await_calm(action.targets)
+            began += self.clock.now() - due_s
         moment = moment_of(self.playbook.method[action.number])
         if moment is not None:
             due_s = self.clock.now()
@@ -236,8 +240,9 @@ class Method:
         if not action.optional:
             self.verify(standing)
         if self.incident is not None:
-            yield from self._hold_until_mitigated(self.incident, standing, end)
-        elif not standing.fault.damage:  # damage is instantaneous, and the database must repair it
+            yield from self._play_incident(self.incident, standing, end)
+            return
+        if not standing.fault.damage:  # damage is instantaneous, and the database must repair it
             yield from self._hold(action, end)
         self._heal(action.number)
 
@@ -279,18 +284,22 @@ class Method:
         theirs = [group for group in self.watch.view.group_views() if not set(group.voters).isdisjoint(targets)]
         return bool(theirs) and all(group.leader not in (None, *targets) for group in theirs)
 
-    def _hold_until_mitigated(self, incident: IncidentWatch, standing: ActiveFault, end_s: float) -> Work:
-        incident.restarts.ignore(())
+    def _play_incident(self, incident: IncidentWatch, standing: ActiveFault, end_s: float) -> Work:
+        """Keep a drill's fault until it is mitigated and diagnosed, but no longer than its time, and revert it."""
+
+        def on_harm() -> None:
+            if _builds_up(standing.action.kind):  # by its end, the players may have removed what would confirm it
+                self.verify(standing)
+
         if standing.action.number in self._unconfirmed:
             end_s = self.clock.now()  # the run is invalid already, so nobody should wait for it
-        # By its end, the players may have removed what would confirm it.
-        awaits_proof = _builds_up(standing.action.kind)
-        while not incident.is_mitigated() and self.clock.now() < end_s:
-            if awaits_proof and incident.has_hurt:
-                awaits_proof = False
-                self.verify(standing)
-            yield min(end_s, self.clock.now() + INCIDENT_POLL_S)
-        incident.end()
+        yield from incident.hold(end_s, on_harm)
+        yield from incident.await_diagnosis(end_s)  # what is left of the fault is evidence
+        incident.witness.ignore(standing.action.targets)
+        self._heal(standing.action.number)
+        incident.witness.ignore(())
+        yield from incident.await_diagnosis()  # the run's end would show the fault
+        incident.witness.close()
 
     def _under_fault(self) -> set[str]:
         struck = {name for standing in list(self.active.values()) for name in standing.action.targets}
@@ -371,8 +380,10 @@ class Method:
         moment, cue = moment_of(self.playbook.method[action.number]), None
         if moment is not None and moment.event == "acknowledgement":
             cue = partial(self._await_again, moment)
-        is_drill = self.incident is not None
-        return Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm, cue, is_drill)
+        spec = Spec(action.name, action.targets, action.options, pairs, seed, groups, avoid, harm, cue)
+        if (incident := self.incident) is None:
+            return spec
+        return replace(spec, may_be_repaired=True, was_repaired=lambda: incident.was_mitigated)
 
     def _await_again(self, moment: Moment) -> None:
         """Preparing a fault takes tenths of a second, in which a store syncs. So it strikes at the next such moment."""
@@ -438,7 +449,7 @@ class Method:
         self.emit("note", text=f"a person is asked: {prompt}")
         answer = self.ask(prompt, timeout_s)
         self.emit("note", text=f"answer: {answer if answer is not None else 'none in time'}")
-        if answer is not None and answer.strip().lower() in {"n", "no", "stop", "abort"}:
+        if answer is not None and is_refusal(answer):
             self.stop.request("aborted", f"a person answered '{answer.strip()}' to: {prompt}")
 
     def _event(self, action: Planned, state: str, detail: str = "", no_path: Sequence[str] = ()) -> None:

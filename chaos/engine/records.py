@@ -107,12 +107,23 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "after_s": plan.after_s,
             "headline": playbook.report.headline,
             "chart": playbook.report.chart,
-            **({"drill": playbook.drill_settings.model_dump()} if playbook.is_drill else {}),
+            **({"drill": _drill(prepared, options)} if playbook.is_drill else {}),
             # Such a playbook can be played again by its name, wherever Blackstart is.
             "shipped": prepared.path.resolve().parent == PLAYBOOKS and not prepared.variables,
             **environment(prepared, options),
         },
     )
+
+
+def _drill(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
+    """A drill's settings as its pages show them."""
+    settings = prepared.playbook.drill_settings
+    return settings.model_dump(exclude={"distraction"}) | {
+        "runbook": prepared.runbook,
+        "limit": prepared.limit_in_words,
+        "solution": [step.line for step in settings.solution],
+        "open_items": list(options.drill.open_items),
+    }
 
 
 def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:

@@ -53,6 +53,10 @@ class Monitor:
     def _judges_routes(self) -> bool:
         return any(probe.query == "route-availability" for probe in self.playbook.steady_state_hypothesis.probes)
 
+    def prolong(self, seconds: float) -> None:
+        """Allow for time that people have asked for, or have made the run wait."""
+        self._deadline += seconds
+
     def faults_begin(self) -> None:
         self.phase = "during"
         if self._judges_routes:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, runtime_checkable
 
 from blackstart.system import System
 from chaos.actions import Planned
+from chaos.engine.drill.options import DrillOptions
 from chaos.engine.host_sampler import Unmarked, host_sampled
 from reports.alerts.selector import is_of_canaries
 from reports.customers import is_of_customers
@@ -58,6 +59,12 @@ class RunOptions:
     """For a remote runtime."""
     accepted: Sequence[str] = ()
     """The labels of the claims that may stay untested."""
+    drill: DrillOptions = field(default_factory=DrillOptions)
+
+
+def is_refusal(answer: str) -> bool:
+    """Whether a person's answer to :data:`Ask` ends the run."""
+    return answer.strip().lower() in {"n", "no", "stop", "abort"}
 
 
 # Time.
@@ -329,6 +336,7 @@ class Parts(NamedTuple):
     alerts: Alerts | None = None
     has_given_up: Callable[[], bool] = lambda: False
     """Whether an action has left the system in a state from which it will not recover."""
+    is_of_a_journey: Callable[[str], bool] = lambda route: False
 
     def is_firing(self, name: str) -> bool | None:
         """Whether an alarm of the canaries or an alert of the user's is firing; None if that is not known."""

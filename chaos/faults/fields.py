@@ -26,6 +26,7 @@ Duration = Annotated[float, BeforeValidator(duration), WithJsonSchema(as_schema(
 TERM_PATTERN = r"(region|az|rack|role|node)\s*=\s*[A-Za-z0-9_.-]+"
 SELECT_PATTERN = rf"^(all|{TERM_PATTERN}(\s*,\s*{TERM_PATTERN})*)$"
 NAME_PATTERN = r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"
+VARIABLE_PATTERN = r"^[^=\s]{1,200}$"
 
 
 def _compiles(value: str) -> str:

@@ -17,7 +17,7 @@ from blackstart.plugins import classes_in, plug_ins, shipped
 from chaos.faults.kind import Kind
 from chaos.faults.per_node import per_node
 
-PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.kubernetes.faults")
+PACKAGES = ("chaos.faults.node", "chaos.faults.network", "chaos.faults.changes", "chaos.kubernetes.faults")
 
 AnyFault = Fault[Any, Any]
 

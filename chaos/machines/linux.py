@@ -174,11 +174,12 @@ class Linux(Kill, Power, Network, Disk):
     def free_bytes(self, node: str) -> int | None:
         return self._unless_dead(node, lambda: files.free_bytes(self.host_of(node), self.data_path(node)))
 
-    def _filler(self, lease: Lease) -> str:
-        return f"filler-{self.id}_{lease.id}"
+    def _filler(self, lease: Lease, stem: str = "filler") -> str:
+        return f"{stem}-{self.id}_{lease.id}"
 
-    def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int) -> Change:
-        file = self._filler(lease)
+    def fill(self, lease: Lease, nodes: Sequence[str], left_bytes: int, stem: str = "filler") -> Change:
+        """``stem`` is the beginning of the file's name."""
+        file = self._filler(lease, stem)
         paths = {node: f"{self.data_path(node)}/{file}" for node in nodes}
 
         def fill(node: str) -> str:

@@ -255,6 +255,8 @@ class PreparedFault:
     def heal(self) -> Effect | None:
         """Revert the fault, unless another process has. If that fails, it stays in the journal."""
         lasted = self._verify_end()
+        if self._fault.stays_if_repaired and self.spec.was_repaired():
+            self._change = Change()
         self._applied = False
         self._nemesis.active.pop(self._lease.id, None)
         if self._journal is None:

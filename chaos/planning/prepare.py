@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
+from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.units import format_duration
 from blackstart._shared.documents.variables import Variables
 from blackstart.errors import InputError
@@ -21,14 +22,17 @@ from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
-from chaos.playbook.actions import LastingAction, OneOfAction, held_until, moment_of
+from chaos.playbook.actions import OneOfAction, held_until, lasts_until_mitigated, moment_of
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.probes import CANARY_ALARMS, outcomes
 from chaos.playbook.rehearsals import ON_A_COPY
 from reports.alerts.selector import is_of_canaries
 from reports.checkers.plug_ins import installed
 from reports.customers import OF_A_TABLE, OF_ALL_TABLES, is_of_customers
+from reports.rehearsals import SURGE
 from reports.rundir.records import Promises
+
+RUNBOOK_CHARACTERS_MAX = 100_000
 
 
 class Topology(Protocol):
@@ -93,6 +97,8 @@ class Prepared:
     """What the target file promises."""
     limits_s: tuple[float, ...] = ()
     """The ``for`` of each fault of a drill, drawn or not."""
+    runbook: str = ""
+    """The text of a drill's runbook."""
     on_copy: bool = False
     """Whether the system is a private copy of the user's."""
     copy_options: Sequence[str] = ()
@@ -101,6 +107,14 @@ class Prepared:
     @property
     def has_shipped_topology(self) -> bool:
         return self.topology_path.resolve().parent == PLAYBOOKS / "topologies"
+
+    @property
+    def limit_in_words(self) -> str:
+        """The time of a drill's players. That of the drawn fault alone could tell which one it is."""
+        shortest, longest = min(self.limits_s), max(self.limits_s)
+        if shortest < longest:
+            return f"{format_duration(shortest)} to {format_duration(longest)}"
+        return format_duration(longest)
 
     @property
     def name(self) -> str:
@@ -123,6 +137,7 @@ def planned(
     given = seed if seed is not None else playbook.seed
     chosen = secrets.randbits(31) if given is None else given
     _check_undrawn(playbook, nodes, chosen)
+    playbook, runbook = _with_runbook(playbook, path)
     limits_s, of_file = _limits_of(playbook), playbook.warnings
     if isinstance(subject, ExternalTarget):
         playbook = unroll(playbook, nodes, chosen, subject.fault_space)
@@ -131,6 +146,8 @@ def planned(
     elif rehearsals := [action.action for action in playbook.method if action.action in ON_A_COPY]:
         hint = "Add --targets and --compose. Blackstart's own database has 'restore' and 'deploy'."
         raise InputError(f"'{rehearsals[0]}' is for a private copy of a Compose project", hint=hint)
+    elif playbook.is_drill and any(action.action == SURGE for action in playbook.method):
+        raise InputError("a surge that lasts until it is mitigated is for the system in a target file")
     else:
         playbook = unroll(playbook, nodes, chosen)
     plan = make_plan(playbook, nodes, chosen)
@@ -141,15 +158,26 @@ def planned(
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(
         playbook, path, subject, subject_path, chosen, given is None, plan, warnings, variables.used, problems,
-        limits_s=limits_s,
+        limits_s=limits_s, runbook=runbook,
     )  # fmt: skip
+
+
+def _with_runbook(playbook: Playbook, path: Path) -> tuple[Playbook, str]:
+    """The playbook with its runbook's full path, which holds in a run's directory too; and that runbook's text."""
+    if playbook.drill is None or playbook.drill.runbook is None:
+        return playbook, ""
+    file = path.resolve().parent / playbook.drill.runbook
+    text = read_text(file)
+    if len(text) > RUNBOOK_CHARACTERS_MAX:
+        raise InputError(f"drill.runbook: {file} is longer than {RUNBOOK_CHARACTERS_MAX:,} characters")
+    drill = playbook.drill.model_copy(update={"runbook": str(file)})
+    return playbook.model_copy(update={"drill": drill}), text
 
 
 def _limits_of(playbook: Playbook) -> tuple[float, ...]:
     if not playbook.is_drill:
         return ()
-    faults = (action for action in playbook.possible_actions if isinstance(action, LastingAction))
-    return tuple(fault.for_ for fault in faults if fault.for_ is not None)
+    return tuple(getattr(action, "for_", 0.0) for action in filter(lasts_until_mitigated, playbook.possible_actions))
 
 
 def _check_undrawn(playbook: Playbook, nodes: list[NodeRef], seed: int) -> None:

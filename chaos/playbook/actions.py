@@ -20,6 +20,7 @@ from chaos.faults.fields import NAME_PATTERN, Duration, or_name
 from chaos.faults.registry import AnyFault, faults
 from chaos.playbook.moments import Moment, or_event
 from chaos.playbook.probes import AlarmName
+from chaos.playbook.rehearsals import SurgeAction
 from chaos.playbook.survivable import Survivable
 
 Patience = Annotated[
@@ -79,7 +80,7 @@ def lasts_until_new_leader(action: object) -> bool:
 
 
 def lasts_until_mitigated(action: object) -> bool:
-    return isinstance(action, HeldAction) and action.until == MITIGATED
+    return isinstance(action, HeldAction | SurgeAction) and action.until == MITIGATED
 
 
 class FaultAction(_Targeted):

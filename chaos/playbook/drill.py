@@ -2,13 +2,59 @@
 
 from __future__ import annotations
 
-from pydantic import Field
+import shlex
+from typing import Annotated, Literal, get_args
+
+from pydantic import Field, field_validator
 
 from blackstart.options import Strict
-from chaos.faults.fields import Duration
+from chaos.faults.fields import VARIABLE_PATTERN, Duration, Exact
+from chaos.machines.players_files import DEPLOY, FILE, FIRST_VERSION, HISTORY
+from chaos.playbook.passwords import masked
 
 UNITS_MEANT = dict.fromkeys(("alert", "acknowledged", "cause", "mitigated", "for", "max-duration"), ("m",))
 """The fields of a drill in which a number without a unit is seldom meant as seconds: people take minutes."""
+
+
+ComposeCommand = Literal["exec", "kill", "restart", "rm", "run", "start", "stop", "unpause", "up"]
+
+
+class ComposeStep(Strict):
+    """A step of a drill's solution: a command of Compose on the private copy."""
+
+    compose: list[Exact] = Field(min_length=1, description=f"its words, from {', '.join(get_args(ComposeCommand))} on")
+
+    @field_validator("compose")
+    @classmethod
+    def begins_with_a_command(cls, words: list[str]) -> list[str]:
+        if words[0] not in get_args(ComposeCommand):  # an option there could name another project
+            raise ValueError(f"begin with one of {', '.join(get_args(ComposeCommand))}")
+        return words
+
+    @property
+    def line(self) -> str:
+        return masked(shlex.join(["docker", "compose", *self.compose]))
+
+
+class RollBackStep(Strict):
+    """A step of a drill's solution: the first version of the copy's Compose file is deployed again."""
+
+    roll_back: Literal[True] = Field(description="true")
+
+    @property
+    def line(self) -> str:
+        return f"cp {HISTORY}/{FIRST_VERSION} {FILE} && {shlex.join(['docker', 'compose', *DEPLOY])}"
+
+
+class Distraction(Strict):
+    """A harmless variable that is the latest change to a private copy when its drill begins."""
+
+    service: Exact = Field(description="of the Compose project")
+    name: str = Field(pattern=VARIABLE_PATTERN, description="of the variable")
+    value: Exact = Field(description="that it gets")
+
+
+Text = Annotated[str, Field(min_length=1, max_length=500)]
 
 
 class DrillSpec(Strict):
@@ -19,6 +65,16 @@ class DrillSpec(Strict):
     )
     hidden: bool = Field(default=True, description="keep the plan from the players' page and the terminal")
     briefing: str = Field(default="", max_length=2000, description="what the players read on their page")
+    runbook: str | None = Field(default=None, min_length=1, description="a text file that their page shows")
+    activities: dict[str, Text] = Field(
+        default={}, description="by route, what customers do with it, for the post-mortem: placing an order"
+    )
+    difficulty: Literal["easy", "medium", "hard"] | None = Field(default=None, description="for the facilitator")
+    hints: list[Text] = Field(default=[], max_length=20, description="that the facilitator can give in turn")
+    solution: list[ComposeStep | RollBackStep] = Field(
+        default=[], max_length=20, description="the steps that repair it, which a rehearsal tries"
+    )
+    distraction: Distraction | None = None
 
 
 class ResponsePromises(Strict):

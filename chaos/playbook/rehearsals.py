@@ -116,6 +116,9 @@ class SurgeAction(SystemAction):
 
     action: Literal["surge"]
     for_: Duration = Field(description="how long; at least 3s")
+    until: Literal["mitigated"] | None = Field(
+        default=None, description="makes it a drill, whose surge requests only the load's URLs; 'for' at most"
+    )
     with_: SurgeOptions
 
     @model_validator(mode="after")

@@ -64,6 +64,7 @@ class TargetFileFaults(AdHocTarget):
         self.name = str(path)
         self._path = path
         self._force = force
+        self.last_resort = f"undo them by hand, and then run 'blackstart fault heal --targets {path} --dismiss'"
 
     def inject(self, playbook: Playbook, seed: int, as_written: dict[str, Any]) -> dict[str, Any]:
         return inject_on_targets(self._path, playbook, seed).to_json()
@@ -71,3 +72,11 @@ class TargetFileFaults(AdHocTarget):
     def revert_all(self) -> list[Undone]:
         healed = revert_ad_hoc(self._path, force=self._force)
         return [Undone(entry.id, entry.kind, entry.name, error) for entry, _, error in healed]
+
+    def dismiss_all(self) -> None:
+        for record in records(self._path):
+            journal = Journal(record.directory)
+            for entry in journal.entries():
+                with journal.lock(entry.id):
+                    journal.remove(entry.id)
+            reaper.forget_targets(connect(record))

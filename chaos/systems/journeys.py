@@ -38,6 +38,7 @@ from loadgen.journey.session import ONE_SESSION
 from loadgen.journey.templates import Scope
 from loadgen.journey.verification import NotRestarted
 from loadgen.journey.visitor import writes_in
+from loadgen.urls import routes_of
 from loadgen.workloads.journey import Written
 from reports.checkers.application_writes import why_unproven
 from reports.phrases import distinct
@@ -136,6 +137,10 @@ class JourneyLoad(CustomLoad):
 
     def _secrets(self) -> dict[str, str]:
         return {driver.SECRETS_VARIABLE: msgspec.json.encode(self._known).decode()}
+
+    def is_of_a_journey(self, route: str) -> bool:
+        pages = [*routes_of(self._orders.urls), *routes_of(self._orders.signed_in)]
+        return bool(self._files) and route not in pages
 
     def _command(self, own: OwnLoad) -> list[str]:
         return [*DRIVER, "load"] if self._files else super()._command(own)

@@ -14,8 +14,8 @@ import shutil
 import sys
 import tempfile
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import msgspec
@@ -176,11 +176,13 @@ class CustomLoad:
             ports={int(port): destination for port, destination in own.ports.items()} if own else {},
             host=(own.host or "") if own else "", settle_s=own.settle if own else 0.0,
             aliases=[name.lower() for name in own.aliases] if own else [],
-            follows_leader=(own.follow_leader or "") if own else "", curve=curve_of(prepared.plan, spec.rate),
+            follows_leader=(own.follow_leader or "") if own else "", is_drill=prepared.playbook.is_drill,
+            curve=[] if prepared.playbook.is_drill else curve_of(prepared.plan, spec.rate),
         )  # fmt: skip
         self._lines: defaultdict[str, list[Line]] = defaultdict(list)
         self._drivers: dict[str, Driver] = {}
         self._given: dict[Path, Orders] = {}
+        self._giving = timekeeping.lock()
         self._stopping = timekeeping.event()
         self._follower: timekeeping.Task | None = None
 
@@ -244,6 +246,26 @@ class CustomLoad:
             return self._cluster.launch(az, argv, mounts=self._mounts, log=log.resolve(), env=env)
         return self._launch_here(argv, log, env)
 
+    @contextmanager
+    def more_visitors(self, directory: Path, rate: float, ramp_s: float) -> Iterator[Path]:
+        """Within the block, request the URLs more often, with records in a directory. Yields the statistics' file."""
+        curve = [(0.0, 0.0), (ramp_s, 1.0)] if ramp_s else []
+        orders = msgspec.structs.replace(self._orders_in(""), run=str(directory), rate=rate, curve=curve)
+        path = directory / "orders.json"
+        for folder in (orders.statistics.parent, directory / "history"):
+            folder.mkdir()
+        self._give(path, orders)
+        driver = self._launch_here(["python", "-m", urls.__name__], directory / "log", {ORDERS_VARIABLE: str(path)})
+        try:
+            yield orders.statistics
+        finally:
+            driver.kill()
+            with self._giving:
+                del self._given[path]
+
+    def is_of_a_journey(self, route: str) -> bool:
+        return False
+
     def _secrets(self) -> dict[str, str]:
         """The variables with what drivers need, but the orders must not hold."""
         return {PASSWORD_VARIABLE: self._password}
@@ -271,8 +293,10 @@ class CustomLoad:
             write_private(path, msgspec.json.encode(orders))
 
     def _update_orders(self) -> None:
-        for path, given in list(self._given.items()):
-            self._give(path, self._orders_in(given.zone))
+        with self._giving:
+            for path, given in list(self._given.items()):
+                now = self._orders_in(given.zone)
+                self._give(path, msgspec.structs.replace(given, nodes=now.nodes, leader=now.leader))
 
     def _address(self, name: str) -> str:
         """A node's address; empty if it is off, since the engine may reassign it to an unrelated container."""

@@ -165,7 +165,10 @@ def prepare_external(
 
 
 def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, *, on_copy: bool) -> None:
+    assert isinstance(prepared.subject, ExternalTarget)
     refuse_overlapping_surges(prepared.plan.actions)
+    if prepared.playbook.drill_settings.distraction and not on_copy:
+        raise InputError("drill.distraction changes a service's settings, and so needs a private copy (--compose)")
     for action in prepared.plan.actions:
         refusal = f"'{action.name}' is refused"
         if action.kind in ON_A_COPY and not on_copy:
@@ -175,6 +178,8 @@ def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, 
             raise InputError(f"{refusal}: only journeys can judge it", hint="Give the target file's load a 'journey'.")
         if action.kind != SURGE:
             continue
+        if prepared.playbook.is_drill and (own is None or not own.urls or prepared.subject.clients_in_zones):
+            raise InputError(f"{refusal}: in a drill, it needs a load with 'urls' that runs on this machine")
         if own is None or own.locustfile:
             why = "it needs a load that does not wait for answers: a client, URLs or journeys"
             raise InputError(f"{refusal}: {why}")

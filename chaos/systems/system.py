@@ -16,7 +16,7 @@ from chaos.alerts.watch import AlertWatch
 from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Targets
+from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Procedure, Targets
 from chaos.machines.docker import engine
 from chaos.machines.docker.containers import Containers
 from chaos.machines.record import KIND, TargetRecord
@@ -24,6 +24,7 @@ from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.planning.prepare import Prepared, alerts_of
 from chaos.systems.aftermath import recovered, still_failing
 from chaos.systems.alerts import servers_of
+from chaos.systems.crowds import WithCrowds
 from chaos.systems.file import TargetFile
 from chaos.systems.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.journeys import JourneyLoad
@@ -145,7 +146,11 @@ class ExternalSystem(InstrumentedSystem):
             rehearsal.join(self.records, self.stop)
             health.ending(self.nodes)
         plan = self.prepared.plan
-        procedures = {SURGE: Surges(plan, self.prepared.playbook.load.rate, load.statistics, emit), **self.rehearsals}
+        procedures: dict[str, Procedure] = dict(self.rehearsals)
+        if self.prepared.playbook.is_drill:
+            faults = WithCrowds(faults, load)
+        else:
+            procedures[SURGE] = Surges(plan, self.prepared.playbook.load.rate, load.statistics, emit)
         targets = Targets(plan.nodes, health, faults, procedures, watch_for=Moments(machine, health, load).watch_for)
         return Parts(
             targets,
@@ -154,6 +159,7 @@ class ExternalSystem(InstrumentedSystem):
             probe_target=partial(probe_target, machine),
             in_vain=load.in_vain,
             alerts=alerts,
+            is_of_a_journey=load.is_of_a_journey,
             has_given_up=lambda: any(rehearsal.has_given_up for rehearsal in self.rehearsals.values()),
         )
 

@@ -1,5 +1,5 @@
 # blackstart run playbooks/drills/database.yaml
-# The players' runbook is runbook.md, beside this file. They should not read this one.
+# The players should not read this file.
 title: A storage node is slow for its clients
 description: >
   A gray failure: one storage node answers its peers at once, but the routers only after a delay. The database sees
@@ -22,7 +22,8 @@ method:
         with: {delay: 600ms, peers: [role=router]}
 drill:
   well-for: 30s
-  briefing: You are on call for the database. Its runbook is playbooks/drills/runbook.md.
+  briefing: You are on call for the database.
+  runbook: runbook.md
 expect:
   response: {acknowledged: 3m, cause: 8m}
 safety: {max-duration: 15m}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+from collections import defaultdict
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -9,7 +11,7 @@ from msgspec.structs import replace
 from reports.harm.baseline import WHOLE_LOAD, Baselines, Request, Requests, Tally, between, total_of
 from reports.harm.history import requests_by_route
 from reports.rundir import Operation
-from reports.rundir.verdict import Harm
+from reports.rundir.verdict import Harm, RouteImpact
 
 
 class HarmMeter:
@@ -30,6 +32,28 @@ class HarmMeter:
     def tally(self, begin_s: float, end_s: float) -> Tally:
         """That of the requests which were sent within a period."""
         return total_of(self._baselines.tallies(between(self._requests, begin_s, end_s)).values())
+
+    def by_second(self) -> list[tuple[int, Tally]]:
+        """The tally of each second in which requests were sent."""
+        seconds: defaultdict[int, defaultdict[str, list[Request]]] = defaultdict(lambda: defaultdict(list))
+        for route, sent in self._requests.items():
+            for request in sent:
+                seconds[math.floor(request.sent_s)][route].append(request)
+        return [(at, total_of(self._baselines.tallies(seconds[at]).values())) for at in sorted(seconds)]
+
+    def by_route(self, begin_s: float, end_s: float) -> list[RouteImpact]:
+        """What became of the requests for each route that were sent within a period."""
+        sent = between(self._requests, begin_s, end_s)
+        impacts = []
+        for route, tally in sorted(self._baselines.tallies(sent).items()):
+            if not tally.requests:
+                continue
+            impact = RouteImpact(route=route, sent=tally.requests, failed=tally.failed, slow=tally.slow)
+            if not self._is_usual(route, sent[route]):
+                times_s = [round(request.sent_s, 3) for request in self._sufferers_among({route: sent[route]})]
+                impact = replace(impact, began_s=min(times_s), ended_s=max(times_s))
+            impacts.append(impact)
+        return impacts
 
     def sufferers(self) -> list[Request]:
         """All requests that failed or were slow."""

@@ -24,7 +24,7 @@ from reports.checkers.workloads import journey
 from reports.checkers.workloads.journey import DUPLICATED, FATES, LATE, LOST, NEVER_FINISHED, NOT_LOOKED_UP
 from reports.phrases import counted, every, listed, shortened
 from reports.rehearsals import RESTORE_BACKUP
-from reports.rundir import CheckResult, Finding, RunDir
+from reports.rundir import CheckResult, Finding, RunDir, read_events
 from reports.rundir.history import CHANGE, JOURNEYS, QUERY, SWEEP_PAST_CACHES, Operation
 
 NAME = "journey"
@@ -38,6 +38,10 @@ DOUBTS = "doubts"
 """The count of reasons for which a check that has failed may have missed more. It is left out if there are none."""
 DISAGREEING = "disagreeing"
 """The count of journeys of which some final reads succeed, while others fail or contradict them. Left out if 0."""
+BY_REPAIR = "by_repair"
+"""In the finding of a write that a drill's players have lost: the two times of :func:`_lost_by_repair`."""
+_DESTRUCTIVE = ("power-off", "crash", "disk-lost", "disk-error", "bit-rot")
+"""The faults that can lose earlier writes by themselves."""
 READ_PAST_CACHES = "also after a restart of the callers and caches"
 CACHES_KEPT = "unless a cache that is filled on writing hides a loss"
 MAY_HIDE_MORE = "a cache may hide further losses"
@@ -79,10 +83,13 @@ class Tally:
 
 
 def check_run(run: RunDir, history: History) -> CheckResult:
-    return check(history, strikes_of(run, history.start_ns))
+    steps = [event for event in read_events(run.events)[0] if event["event"] in ("step", "restart")]
+    last_step_ns = history.start_ns + round(steps[-1]["t"] * 1e9) if steps else 0
+    return check(history, strikes_of(run, history.start_ns), last_step_ns)
 
 
-def check(history: History, strikes: Sequence[Strike]) -> CheckResult:
+def check(history: History, strikes: Sequence[Strike], last_step_ns: int = 0) -> CheckResult:
+    """``last_step_ns`` is when the players of a drill have last done something."""
     tallies = _tallies(history.operations, [strike for strike in strikes if strike.kind == RESTORE_BACKUP])
     cases, doubts = [], []
     disagreeing = 0
@@ -102,6 +109,10 @@ def check(history: History, strikes: Sequence[Strike]) -> CheckResult:
     counts = {fate: fates[fate] for fate in FATES} | {UNLISTED: sum(tally.unlisted for tally in tallies.values())}
     acknowledged = sum(tally.acknowledged for tally in tallies.values())
     findings = [_finding(case, strikes, history.start_ns) for case in cases]
+    if period_ns := _lost_by_repair(cases, history.operations, strikes, last_step_ns):
+        for finding in findings:
+            if finding["fate"] == LOST:
+                finding[BY_REPAIR] = [seconds(at_ns, history.start_ns) for at_ns in period_ns]
     if replaced := sum(tally.replaced for tally in tallies.values()):
         counts[REPLACED] = replaced
     excused = []
@@ -302,6 +313,30 @@ def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
     return finding
 
 
+def _lost_by_repair(
+    cases: Sequence[Case], operations: Sequence[Operation], strikes: Sequence[Strike], last_step_ns: int
+) -> tuple[int, int] | None:
+    """If a drill's players have lost writes: when all of them were last known to be there, and when the next write was
+    acknowledged that has stayed."""
+    lost = {case.write.key: case.write for case in cases if case.anomaly.kind == LOST}
+    if not (lost and strikes and last_step_ns):
+        return None
+    (fault, *_) = strikes
+    sightings = [one for one in operations if one.key in lost and one.op != CHANGE and int(one.observed or 0)]
+    last_seen_ns = max((sighting.invoked_ns for sighting in sightings if not sighting.is_final), default=0)
+    if last_seen_ns < fault.injected_ns:
+        # Without a later sighting, the fault itself may have lost them, or may have kept them from being stored.
+        is_older = any(write.ended_ns < fault.began_ns for write in lost.values())
+        if fault.kind in _DESTRUCTIVE or not is_older:
+            return None
+    last_there_ns = max(last_seen_ns, *(write.invoked_ns for write in lost.values()))
+    if last_step_ns < last_there_ns:
+        return None
+    writes = [one for one in operations if one.table == JOURNEYS and one.op == CHANGE and one.outcome == "ok"]
+    kept_ns = [write.ended_ns for write in writes if write.invoked_ns > last_there_ns]
+    return last_there_ns, min(kept_ns, default=last_step_ns)
+
+
 def _blamed(write: Operation, strikes: Sequence[Strike]) -> tuple[Strike | None, str]:
     """The fault that was active during a write, or else the next one, or else the last; and that in words."""
     for strike in strikes:
@@ -317,20 +352,20 @@ def _blamed(write: Operation, strikes: Sequence[Strike]) -> tuple[Strike | None,
 
 def _by_cause(findings: Sequence[Finding]) -> str:
     """All findings in a few clauses, one for each fate, request and fault."""
-    times: defaultdict[tuple[str, str, str | None], list[float]] = defaultdict(list)
+    times: defaultdict[tuple[str, str, str], list[float]] = defaultdict(list)
     errors = {}
     for finding in findings:
-        cause = finding["fate"], finding["request"], finding["fault"]
+        around = f"around '{finding['fault']}'" if finding["fault"] else "without any fault"
+        cause = finding["fate"], finding["request"], "by the repair" if BY_REPAIR in finding else around
         times[cause].append(finding["invoked_s"])
         if "error" in finding:
             errors[cause] = finding["error"]
     clauses = []
-    for (fate, request, fault), sent_s in sorted(times.items(), key=lambda group: FATES.index(group[0][0])):
+    for (fate, request, blame), sent_s in sorted(times.items(), key=lambda group: FATES.index(group[0][0])):
         first, last = f"{min(sent_s):.1f} s", f"{max(sent_s):.1f} s"
         period = f"at {first}" if first == last else f"from {first} to {last}"
-        around = f"around '{fault}'" if fault else "without any fault"
-        details = [request, period, around]
-        if error := errors.get((fate, request, fault)):
+        details = [request, period, blame]
+        if error := errors.get((fate, request, blame)):
             details.append(f"read with the error {error}")
         clauses.append(f"{_in_words(fate, len(sent_s))} ({', '.join(details)})")
     return "; ".join(clauses)

@@ -7,13 +7,14 @@ from functools import partial
 from typing import Final
 
 from reports.alerts.timeline import Watched
-from reports.drill.steps import ALERT, MITIGATED, STEPS, ResponseStep, awaited
+from reports.drill.steps import ALERT, CAUSE, MITIGATED, STEPS, ResponseStep, awaited
 from reports.phrases import seconds, span
 from reports.rundir import Expectation
 from reports.rundir.verdict import Incident
 
 PREFIX: Final = "response."
 HARMLESS: Final = "the fault never hurt the load, so there was nothing to mitigate; aim it at what the load uses"
+NEEDLESS: Final = "the harm ended before anybody took a step: only the deployment hurt, and not what it changed"
 
 
 def grade(limits: Mapping[str, float], incident: Incident | None, watched: Watched | None) -> Iterator[Expectation]:
@@ -32,7 +33,11 @@ def _graded(
         return result(measured="not known", result="unknown", why="the fault was never injected")
     if incident.harm_s is None:
         return result(measured="no harm", result="unknown", why=HARMLESS)
+    if incident.needed_no_repair:
+        return result(measured="no repair", result="unknown", why=NEEDLESS)
     took_s = step.took_s(incident)
+    if step == CAUSE and incident.cause_grade == "wrong":
+        return result(measured="a wrong cause", result="failed", why="the cause that was named is wrong")
     if took_s is not None and (limit_s is None or took_s <= limit_s):
         return result(measured=seconds(took_s), result="ok")
     measured = "never" if took_s is None else seconds(took_s)

@@ -9,14 +9,20 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from reports.alerts.harm import HarmMeter
+from reports.checkers.application_writes import BY_REPAIR
 from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.workloads.journey import LOST, NEVER_FINISHED
+from reports.drill import marks
+from reports.drill.player_steps import steps_in
+from reports.drill.repair import has_ended_by_itself
+from reports.harm.history import route_of
 from reports.rundir import Event, Operation, Verdict
 from reports.rundir.entries import Entry
 from reports.rundir.verdict import Incident
 
 LINE_S = 2.0
 """The run has decided by lines of statistics, which begin within a whole second and last for another."""
+ROUNDING_S = 0.002
 
 
 @dataclass(frozen=True)
@@ -36,6 +42,16 @@ class Sources:
         steps = (event for event in self.events if event.get("event") == "incident")
         return next((event for event in steps if event["state"] == state), None)
 
+    def meter(self, injected_s: float) -> HarmMeter:
+        """It leaves out the routes that fail anyway, and its baseline what the players have broken before the fault."""
+        baseline = self.step("baseline")
+        since_ns = 0 if baseline is None else self.start_ns + round(baseline["since_s"] * 1e9)
+        left_out = {
+            route for event in self.events if event.get("event") == "lobby" for route in event.get("left_out", ())
+        }
+        load = [one for one in self.load if one.intended_ns >= since_ns and route_of(one) not in left_out]
+        return HarmMeter(load, self.start_ns, injected_s)
+
 
 def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
     """None if the fault was never injected."""
@@ -48,35 +64,40 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
         is_over=bool(sources.step("mitigated") or sources.step("expired")),
         watches_alerts=draft.alerts is not None or draft.canaries is not None,
         lost_writes=lost_writes(draft),
+        lost_by_repair_s=_lost_by_repair_s(draft),
     )
     harm = sources.step("harm")
     if harm is None:
         return incident
     incident, harm_s = _with_harm(incident, sources, injected_s, harm["since_s"])
     incident = _with_awaited_routes(incident, sources.events)
-    entries = _before_the_truth(sources, zero_wall, injected_s)
+    if incident.mitigated_s is not None:
+        by_itself = has_ended_by_itself(injection.get("fault_kind", ""), steps_in(sources.events), injection["wall"])
+        incident = replace(incident, needed_no_repair=by_itself)
+    entries = marks.counting(sources.entries, sources.events)
     acknowledged = [entry for entry in entries if entry.mark == "acknowledged"]
-    causes = [entry for entry in entries if entry.mark == "cause-found"]
     alert_s, alert = min(_alerts(draft, injected_s), default=(None, ""))
 
     def after_harm(moment_s: float) -> float:
         return round(max(0.0, moment_s - harm_s), 3)
 
+    if diagnosis := marks.diagnosis_in(entries):
+        named, grade = diagnosis
+        incident = replace(
+            incident, cause_s=after_harm(named.wall - zero_wall), diagnosis=named.text, cause_grade=grade
+        )
     return replace(
         incident,
         alert=alert,
         alert_s=None if alert_s is None else after_harm(alert_s),
         acknowledged_s=after_harm(acknowledged[0].wall - zero_wall) if acknowledged else None,
-        # A later diagnosis replaces an earlier one, so that a quick guess gains nothing.
-        cause_s=after_harm(causes[-1].wall - zero_wall) if causes else None,
-        diagnosis=causes[-1].text if causes else "",
         hints=sum(entry.mark == "hint" for entry in entries),
     )
 
 
 def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: float) -> tuple[Incident, float]:
     """The run saw the harm by the second, as requests ended. The history says when the first and last were sent."""
-    meter = HarmMeter(sources.load, sources.start_ns, injected_s)
+    meter = sources.meter(injected_s)
     mitigation = sources.step("mitigated")
     until_s = math.inf if mitigation is None else mitigation["since_s"] + 1
     times_s = [each.sent_s for each in meter.sufferers() if each.ended_s >= seen_s and each.sent_s < until_s]
@@ -92,6 +113,8 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
         sent=tally.requests,
         failed=tally.failed,
         slow=tally.slow,
+        # Exactly until the last one that suffered, or a total outage would seem to have spared some requests.
+        routes=meter.by_route(first_s, until_s if mitigated_s is None else harm_s + mitigated_s + ROUNDING_S),
         unsent=sum(count for second, count in sources.skipped.items() if harm_s - 1 <= second < until_s),
     )
     return measured, harm_s
@@ -104,11 +127,13 @@ def _with_awaited_routes(incident: Incident, events: Sequence[Event]) -> Inciden
     return replace(incident, harmed_routes=awaited[-1]["harmed"], unknown_routes=awaited[-1]["unknown"])
 
 
-def _before_the_truth(sources: Sources, zero_wall: float, injected_s: float) -> list[Entry]:
-    """The entries that count: those from the injection until a reveal or the run's end shows the fault."""
-    ends_s = [event["t"] for event in sources.events if event.get("event") == "run" and event["state"] == "end"]
-    ends_s += [entry.wall - zero_wall for entry in sources.entries if entry.mark == "reveal"]
-    return [entry for entry in sources.entries if injected_s <= entry.wall - zero_wall < min(ends_s, default=math.inf)]
+def _lost_by_repair_s(verdict: Verdict) -> tuple[float, float] | None:
+    findings = (finding for check in verdict.checks if check.name == JOURNEY for finding in check.findings)
+    for finding in findings:
+        if BY_REPAIR in finding:
+            last_there_s, next_kept_s = finding[BY_REPAIR]
+            return last_there_s, next_kept_s
+    return None
 
 
 def _alerts(draft: Verdict, injected_s: float) -> list[tuple[float, str]]:

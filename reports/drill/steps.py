@@ -8,6 +8,12 @@ from typing import Final, NamedTuple
 from reports.phrases import counted, listed, shortened, span
 from reports.rundir.verdict import Incident
 
+GRADE_WORDS: Final = {
+    "": "nobody has graded it",
+    "right": "the facilitator graded it as right",
+    "wrong": "the facilitator graded it as wrong",
+}
+
 
 class ResponseStep(NamedTuple):
     """One timed step of the response to a drill's incident, with its wording in reports."""
@@ -27,7 +33,10 @@ class ResponseStep(NamedTuple):
         return self.key != "alert" or incident.watches_alerts
 
     def clause(self, incident: Incident) -> str:
-        if (took_s := self.took_s(incident)) is not None:
+        took_s = self.took_s(incident)
+        if took_s is not None and self.key == "cause":
+            return f"{self.done} after {span(took_s)} ({GRADE_WORDS[incident.cause_grade]})"
+        if took_s is not None:
             return f"{self.done} after {span(took_s)}"
         return self.missing if self.is_measured(incident) else "no alerts were watched"
 
@@ -69,4 +78,5 @@ def losses(incident: Incident) -> str:
         return "whether acknowledged writes were lost is not known"
     if not incident.lost_writes:
         return "no acknowledged write was lost"
-    return counted(incident.lost_writes, "acknowledged write was", "acknowledged writes were") + " lost"
+    lost = counted(incident.lost_writes, "acknowledged write was", "acknowledged writes were") + " lost"
+    return f"{lost} by the repair" if incident.lost_by_repair_s else lost

@@ -2,26 +2,41 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
+from reports.drill.player_steps import step_of
 from reports.rundir.entries import Entry
 
 MARKS: Final = {
     "note": "Note",
     "acknowledged": "Acknowledged",
     "cause-found": "Cause found",
+    "close": "Closed",
     "action-item": "Action item",
+    "done": "Done",
     "hint": "Hint",
+    "cause-right": "Graded",
+    "cause-wrong": "Graded",
+    "more-time": "Time added",
     "reveal": "Revealed",
 }
+TEXTS: Final = {
+    "close": "The players have closed the diagnosis.",
+    "cause-right": "The diagnosis is right.",
+    "cause-wrong": "The diagnosis is wrong.",
+    "reveal": "The players now see the fault.",
+}
+"""What some marks say by themselves."""
+EARLY: Final = "It does not count, since it came before the fault."
 
 
 class Row(NamedTuple):
     """One row of a drill's timeline.
 
-    ``kind`` is a mark, or else ``fault``, ``harm``, ``alert``, ``restart`` or ``end``.
+    ``kind`` is a mark, or else ``fault``, ``harm``, ``alert``, ``step`` or ``end``.
     """
 
     wall: float
@@ -29,28 +44,37 @@ class Row(NamedTuple):
     label: str
     text: str
     who: str = ""
+    command: str = ""
+    """That of a step, which the post-mortem leaves out."""
 
     @property
     def clock(self) -> str:
-        return time.strftime("%H:%M:%S", time.localtime(self.wall))
+        return clock_of(self.wall)
+
+
+def clock_of(wall: float) -> str:
+    return time.strftime("%H:%M:%S", time.localtime(wall))
 
 
 def zone_at(wall: float) -> str:
-    """The time zone of :attr:`Row.clock`."""
+    """The time zone of :func:`clock_of`."""
     moment = time.localtime(wall)
     name, offset = time.strftime("%Z", moment), time.strftime("%z", moment)
     return name if name == "UTC" else f"{name} (UTC{offset[:3]}:{offset[3:]})"
 
 
 def row_of_entry(entry: Entry) -> Row:
-    text = entry.text or ("The players now see the fault." if entry.mark == "reveal" else "")
-    return Row(entry.wall, entry.mark, MARKS[entry.mark], text, entry.who)
+    parts = [TEXTS.get(entry.mark, ""), entry.text]
+    if entry.is_early:
+        return Row(entry.wall, "note", "Too early", " ".join([f"{MARKS[entry.mark]}:", *parts[1:], EARLY]), entry.who)
+    return Row(entry.wall, entry.mark, MARKS[entry.mark], " ".join(filter(None, parts)), entry.who)
 
 
 class MeasuredRows:
     """Turns a run's measured events, such as alerts and restarts, into rows of a drill's timeline."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, was_injected: bool = True) -> None:
+        self._was_injected = was_injected
         self._firing: set[tuple[str, ...]] = set()
 
     def of(self, events: Iterable[Mapping[str, Any]]) -> list[Row]:
@@ -58,13 +82,13 @@ class MeasuredRows:
 
     def take(self, event: Mapping[str, Any]) -> Row | None:
         kind, state = event.get("event"), event.get("state")
-        if kind == "restart":
-            label = "Replaced" if event["replaced"] else "Restarted"
-            return Row(event["wall"], "restart", label, f"{event['node']} was {label.lower()}.")
-        if kind == "fault" and state == "injected":
-            return Row(event["wall"], "fault", "Fault", f"“{event['name']}” was injected.")
+        if step := step_of(event):
+            return Row(step.began_wall, "step", step.label, f"{step.clause}.", command=shlex.join(step.command))
+        if kind == "fault" and state == "injecting":
+            outcome = "was injected" if self._was_injected else "could not be injected"
+            return Row(event["wall"], "fault", "Fault", f"“{event['name']}” {outcome}.")
         if kind == "fault" and state == "healed":
-            return Row(event["wall"], "fault", "Reverted", "What was left of the fault was reverted.")
+            return Row(event["wall"], "fault", "Ended", "Whatever was left of the fault has ended.")
         if kind == "incident" and state == "mitigated":
             return Row(event["wall"], "end", "Over", "The load has been well for long enough.")
         if kind == "incident" and state == "expired":

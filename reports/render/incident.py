@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from reports.drill import summary
 from reports.drill.expectations import PREFIX
-from reports.drill.steps import MITIGATED, STEPS, impact
+from reports.drill.steps import GRADE_WORDS, MITIGATED, STEPS, impact
 from reports.drill.timeline import zone_at
 from reports.phrases import capitalised, counted, sentence, span
 from reports.render.headline import clauses, fitting
@@ -36,9 +37,12 @@ def facts(run: ReportedRun) -> Iterator[Fact]:
     if incident.harm_s is None:
         return
     diagnosis = f"“{incident.diagnosis}”" if incident.diagnosis else "None was written down in time."
+    if incident.diagnosis:
+        diagnosis += f" {sentence(GRADE_WORDS[incident.cause_grade])}"
     if incident.hints:
         diagnosis += f" The facilitator gave {counted(incident.hints, 'hint')}."
     yield Fact("Diagnosis", [Statement(diagnosis)])
+    yield Fact("Repair", [Statement(summary.ending(run.account))])
     yield Fact("Impact", [Statement(sentence(impact(incident)))])
 
 

@@ -20,12 +20,12 @@ NAME_CHARACTERS: Final = 60
 TEXT_CHARACTERS: Final = 2000
 FILE_BYTES_MAX: Final = 2 << 20
 
-PlayersMark = Literal["note", "acknowledged", "cause-found", "action-item"]
-FacilitatorsMark = Literal["hint", "reveal"]
+PlayersMark = Literal["note", "acknowledged", "cause-found", "close", "action-item", "done"]
+FacilitatorsMark = Literal["hint", "cause-right", "cause-wrong", "more-time", "reveal"]
 Mark = Literal[PlayersMark, FacilitatorsMark]
 OF_PLAYERS: Final = get_args(PlayersMark)
 OF_FACILITATOR: Final = get_args(FacilitatorsMark)
-WITHOUT_TEXT: Final = ("acknowledged", "reveal")
+WITHOUT_TEXT: Final = ("acknowledged", "close", "cause-right", "cause-wrong", "reveal")
 """The marks that need no text."""
 
 
@@ -39,14 +39,16 @@ class Entry(msgspec.Struct, frozen=True):
     who: str
     mark: Mark
     text: str = ""
+    is_early: bool = False
+    """Whether it is a timed mark that was set before the fault, and so does not count."""
 
 
 _decode = msgspec.json.Decoder(Entry).decode
 
 
-def add_entry(run: Path, who: str, mark: Mark, text: str) -> Entry:
+def add_entry(run: Path, who: str, mark: Mark, text: str, *, is_early: bool = False) -> Entry:
     """Append an entry with the present time. Raises :class:`InputError` or :class:`OSError`."""
-    entry = Entry(round(time.time(), 3), _one_line(who), mark, _one_line(text))
+    entry = Entry(round(time.time(), 3), _one_line(who), mark, _one_line(text), is_early)
     if not 0 < len(entry.who) <= NAME_CHARACTERS:
         raise InputError(f"give your name, in at most {NAME_CHARACTERS} characters")
     if not entry.text and mark not in WITHOUT_TEXT:

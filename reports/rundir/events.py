@@ -52,7 +52,12 @@ deployment name, number, release, state, text, restarting: [node], runs: {node: 
 section    title, lines: [str]: a section that the system adds to the report
 summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[Unix seconds, value], ...]}} or null:
            the system's own opening of the report. With across, that figure stands in the place of the time
-incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well; expired
+incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well;
+           expired; harmless: it has hurt nobody so far; postponed, with why: the fault is due, and waits; baseline,
+           with since_s: the load before that was disturbed
+lobby      of a drill. state: open, with left_out: {route: the error that it has without a fault}; closed
+deadline   of a drill. of: repair | diagnosis, until_s: when the players' time for it ends
+step       of a drill on a private copy: what the players have done, as in :mod:`reports.drill.player_steps`
 awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
 restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
 page       name, url: a page that is served during the run. The terminal prints it

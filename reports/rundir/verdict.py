@@ -286,6 +286,24 @@ class AlertReview(msgspec.Struct, kw_only=True, frozen=True):
     """The selector of the alerts that page; empty if the user has not said which do."""
 
 
+Grade = Literal["", "right", "wrong"]
+"""The facilitator's judgement of a diagnosis; empty without any."""
+
+
+class RouteImpact(msgspec.Struct, kw_only=True, frozen=True):
+    """What became of one route's requests during a drill's incident.
+
+    The times are those at which the first and the last were sent that suffered; None if the route was not harmed.
+    """
+
+    route: str
+    sent: int
+    failed: int
+    slow: int
+    began_s: float | None = None
+    ended_s: float | None = None
+
+
 class Incident(msgspec.Struct, kw_only=True, frozen=True):
     """A drill's incident. ``harm_s`` is when the first request was sent that it hurt; None if it hurt none.
 
@@ -305,13 +323,19 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     mitigated_s: float | None = None
     alert: str = ""
     diagnosis: str = ""
-    """What the players wrote when they marked the cause found. It is not judged."""
+    """What the players wrote when they marked the cause found."""
+    cause_grade: Grade = ""
+    needed_no_repair: bool = False
     hints: int = 0
     sent: int = 0
     failed: int = 0
     slow: int = 0
     unsent: int = 0
+    routes: list[RouteImpact] = []
+    was_host_busy: bool = False
     lost_writes: int | None = None
+    lost_by_repair_s: tuple[float, float] | None = None
+    """If the players have lost them: when all were last known to be there, and when the next that was kept came."""
     harmed_routes: list[str] = []
     """Those that had not recovered when the incident ended."""
     unknown_routes: list[str] = []

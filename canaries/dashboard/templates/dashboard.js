@@ -44,6 +44,8 @@
   }
   function assimilate(there, node) {
     if (!node.attributes) { there.nodeValue = node.nodeValue; return; }
+    // What is unfolded is the reader's choice.
+    if (there.nodeName === "DETAILS" && there.closest("#briefing")) { node.open = there.open; }
     there.getAttributeNames().filter(name => !node.hasAttribute(name)).forEach(name => there.removeAttribute(name));
     for (const { name, value } of node.attributes) {
       if (there.getAttribute(name) !== value) { there.setAttribute(name, value); }

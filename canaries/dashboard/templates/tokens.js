@@ -24,7 +24,7 @@
   takeTokens();
   addEventListener("hashchange", takeTokens);
 
-  // Returns why it was refused; empty if it was not.
+  // Returns why it was refused, or does not count; otherwise nothing.
   async function post(path, header, token, body, unanswered) {
     try {
       const response = await fetch(path + location.search, {
@@ -33,7 +33,7 @@
         referrerPolicy: "strict-origin", // under the page's own policy some browsers send the origin "null"
         body: JSON.stringify(body),
       });
-      return response.ok ? "" : await response.text();
+      return response.ok && !response.headers.has("X-Too-Early") ? "" : await response.text();
     } catch { return unanswered; }
   }
 

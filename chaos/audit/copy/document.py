@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from chaos.audit.copy.policy import BUILD_KEPT, FILE_SECTIONS, HOOK_KEPT, KEPT, used
-from chaos.audit.copy.project import Project, Service, dependencies
+from chaos.audit.copy.project import Project, Service, dependencies, literal
 from chaos.audit.copy.storage import Mount, Storage
 
 IMAGE_LABEL = "blackstart.audit"
@@ -52,6 +53,8 @@ class Copy:
     images_of: str = ""
     """The id of another copy, which has built the images and outlives this one."""
     cgroup_parent: str = ""
+    is_for_players: bool = False
+    """Whether people will work on it with Compose."""
 
     def image_of(self, name: str) -> str:
         """The service's image. One that the project builds gets a new tag, also where another service uses it."""
@@ -93,7 +96,13 @@ class Copy:
         for name, mounts in storage.mounts.items():
             services[name] = self._service(name)
             services[name]["volumes"] = self.volumes_of(mounts)
-        return {"services": services, "networks": self._networks(), "volumes": volumes, **self._files()}
+            if self.is_for_players:  # from the start, or their first 'up' would recreate every service
+                services[name]["depends_on"] = self.dependencies_of(name)
+        files = self._files()
+        for definition in (one for section in files.values() for one in section.values() if "file" in one):
+            if (source := os.path.realpath(literal(definition["file"]))) in storage.copies and self.is_for_players:
+                definition["file"] = storage.place_of(source).replace("$", "$$")
+        return {"services": services, "networks": self._networks(), "volumes": volumes, **files}
 
     def for_pre_start(
         self, running: Mapping[str, Any], name: str, hook: Mapping[str, Any], container: str

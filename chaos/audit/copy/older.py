@@ -46,10 +46,21 @@ def compose_files_of(release: str, project: Project, files: Sequence[Path]) -> I
         yield exported
 
 
+def is_commit(reference: str, project: Project) -> bool:
+    try:
+        return bool(_commit_of(reference, project))
+    except InputError:
+        return False
+
+
+def _commit_of(reference: str, project: Project) -> str:
+    return _git(project, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{reference}^{{commit}}")
+
+
 def _export(project: Project, root: Path, reference: str, export: Path) -> None:
     """Check a commit out through an index of its own. Unlike an archive, that has the files marked export-ignore."""
     try:
-        commit = _git(project, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{reference}^{{commit}}")
+        commit = _commit_of(reference, project)
     except InputError:
         raise InputError(f"--from: '{reference}' is neither a file nor a commit of {root}") from None
     index = {"GIT_INDEX_FILE": str(export.with_name("index"))}

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import subprocess
-import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cache, cached_property
+from functools import cached_property
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -18,7 +16,7 @@ import yaml
 from blackstart._shared.credentials import credentials_in, redacted
 from blackstart._shared.documents.problems import suggest
 from blackstart.errors import InputError
-from chaos.machines.docker import engine
+from chaos.machines.docker.compose import compose_command, is_compose_1
 
 FILES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 SERVICES_MAX = 200
@@ -140,23 +138,6 @@ def _secrets_in(service: Service) -> Iterator[str]:
 def literal(text: str) -> str:
     """Text of a Compose file without the doubling of dollar signs."""
     return text.replace("$$", "$")
-
-
-@cache
-def compose_command() -> tuple[str, ...]:
-    if engine.is_beside_it():
-        return sys.executable, "-m", "chaos.audit.vm.compose"
-    for command in (("docker", "compose"), ("docker-compose",)):
-        if shutil.which(command[0]) and not subprocess.run([*command, "version"], capture_output=True).returncode:
-            return command
-    raise InputError("Docker Compose is not installed", hint="Install docker-compose-plugin, or docker-compose.")
-
-
-@cache
-def is_compose_1() -> bool:
-    """Whether Compose is the old program in Python, which refuses the newer keys of the file format."""
-    version = subprocess.run([*compose_command(), "version", "--short"], capture_output=True, text=True).stdout
-    return version.startswith("1.")
 
 
 def load(paths: Sequence[Path], profiles: Sequence[str] = (), skip: Sequence[str] = ()) -> Project:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -26,10 +26,17 @@ class Release(NamedTuple):
     """The :func:`content_of` each service's image."""
 
     @classmethod
-    def of(cls, copy: Copy, images: Mapping[str, Inspected], files: Path, beside: Storage | None = None) -> Release:
-        """``files`` is the directory for copied files, and ``beside`` the storage of another release."""
+    def of(
+        cls,
+        copy: Copy,
+        images: Mapping[str, Inspected],
+        files: Path,
+        beside: Storage | None = None,
+        editable: Collection[str] = (),
+    ) -> Release:
+        """``files`` is the directory for copied files. The other arguments are those of :class:`Storage`."""
         declared = {name: list(image["Config"].get("Volumes") or ()) for name, image in images.items()}
-        storage = Storage(copy.project, declared, files, beside)
+        storage = Storage(copy.project, declared, files, beside, editable=editable)
         return cls(copy, storage, {name: content_of(image) for name, image in images.items()})
 
     @property

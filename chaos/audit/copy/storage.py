@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
@@ -27,6 +27,7 @@ class Storage:
     Each volume or directory that can be written to gets a disk; a writable file is copied below ``directory``.
     ``declared`` has the ``VOLUME`` paths of each service's image. What another release of the project has too, as
     ``beside`` has it, gets the same disk. Of the bind mounts in ``remains``, only those paths are copied.
+    The paths in ``editable`` are copied although nothing writes there.
     """
 
     def __init__(
@@ -36,8 +37,10 @@ class Storage:
         directory: Path,
         beside: Storage | None = None,
         remains: Mapping[str, Sequence[str]] | None = None,
+        editable: Collection[str] = (),
     ) -> None:
         self.remains = remains or {}
+        self._editable = editable
         self._declared = declared
         self.volumes: list[str] = []
         self.disks: dict[str, str] = {}
@@ -62,6 +65,8 @@ class Storage:
         self.mounts: dict[str, list[Mount]] = {name: [] for name in project.services}
         for name, mount in self._written:
             self.mounts[name].append(self._replace(name, len(self.mounts[name]), mount))
+        for source in editable:  # secrets and configs are not among the mounts
+            self.place_of(source)
 
     def reduced_to(self, remains: Mapping[str, Sequence[str]]) -> Storage:
         """The same after a disaster that has left only these paths of some bind mounts."""
@@ -155,7 +160,7 @@ class Storage:
         if self._gets_disk(mount):
             return kept | self._on_disk(service, number, mount)
         if mount["type"] == "bind":
-            return kept | {"source": self._place_of(source).replace("$", "$$")}
+            return kept | {"source": self.place_of(source).replace("$", "$$")}
         if not source:
             return kept  # an anonymous volume that is read-only
         self.volumes.append(f"shared-{source}")
@@ -198,19 +203,19 @@ class Storage:
     def _is_store(self, name: str) -> bool:
         return bool(kind_by_image(self._project.services[name].get("image", "")))
 
-    def _place_of(self, source: str) -> str:
+    def place_of(self, source: str) -> str:
         """The path that the copy mounts in place of a file or a read-only directory of the host."""
         root = self._copied_root_of(source)
         if root is None:
             return source
-        copy = self.copies.setdefault(root, self._directory / str(len(self.copies)))
+        copy = self.copies.setdefault(root, self._directory / f"{len(self.copies)}-{Path(root).name}")
         return str(copy / Path(source).relative_to(root))
 
     def _copied_root_of(self, source: str) -> str | None:
         """The outermost writable bind mount that contains a path; None if nothing writes there."""
         if not os.path.exists(source):
             return source  # Docker would create it in the user's tree
-        if source in self.remains and not self._writable_roots_of(source):
+        if (source in self.remains or source in self._editable) and not self._writable_roots_of(source):
             return source
         return min(self._writable_roots_of(source), key=len, default=None)
 

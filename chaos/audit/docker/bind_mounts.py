@@ -17,6 +17,7 @@ from chaos.machines.agent.host import Host, for_agent
 from chaos.machines.agent.targetops.volumes import survey_tree
 
 COPIED_BYTES_MAX = 2 << 30
+EDITABLE_BYTES_MAX = 256 << 20
 FILES_MAX = 500_000
 
 Survey = Callable[[str, list[str]], Mapping[str, Any]]
@@ -34,6 +35,13 @@ def check_mounts(project: Project, host: Host) -> None:
         return tree
 
     _check(project, survey)
+
+
+def editable_mounts(project: Project, host: Host) -> list[str]:
+    """The read-only mounts that are small enough to be settings or code, of which a drill's players get copies."""
+    sources = {source for name in project.services for source, writes in bind_sources(project, name) if not writes}
+    sizes = {source: host.call("survey_tree", root=for_agent(source), files_max=FILES_MAX) for source in sources}
+    return sorted(source for source, tree in sizes.items() if tree["bytes"] <= EDITABLE_BYTES_MAX)
 
 
 def check_readable_mounts(project: Project) -> None:

@@ -25,6 +25,7 @@ from chaos.machines.agent import processes
 from chaos.machines.agent.host import Host, for_agent
 from chaos.machines.agent.targetops.inside import pids
 from chaos.machines.docker import engine
+from chaos.machines.docker.compose import MARK_VARIABLE
 from chaos.machines.docker.machine import helper_for
 from chaos.machines.docker.replicas import replica_of
 from chaos.machines.docker.sharing import PROJECT
@@ -37,8 +38,6 @@ BACKUP = "backup"
 """Within a copy's directory, the one that outlasts the loss of all its data."""
 TEMPLATE = "template"
 """The one with the data from which clones are made."""
-MARK_VARIABLE = "BLACKSTART_AUDIT"
-"""Holds the copy's id in the environment of every Compose process that works on it."""
 
 
 @contextmanager

@@ -24,12 +24,12 @@ from blackstart.errors import Deviation, InputError, PlatformError
 from chaos.audit.copy import labels, paging, policy
 from chaos.audit.copy.container import Container, Socket, StoredFile, each_container
 from chaos.audit.copy.document import PRE_START, Copy, boot_mark
-from chaos.audit.copy.project import Project, compose_command, is_compose_1
+from chaos.audit.copy.project import Project
 from chaos.audit.copy.release import Release
 from chaos.audit.copy.sandbox import CHANGE_IT, LOG_LINES, PreStartFailed, Sandbox, Template
 from chaos.audit.docker import containers as single
 from chaos.audit.docker import firewall, removal, sockets
-from chaos.audit.docker.bind_mounts import FILES_MAX, check_mounts
+from chaos.audit.docker.bind_mounts import FILES_MAX, check_mounts, editable_mounts
 from chaos.audit.docker.containers import container_of, engine_errors, root_of
 from chaos.audit.model.stores import client_of
 from chaos.engine.stop import StopRequest
@@ -37,6 +37,7 @@ from chaos.machines import state_dir
 from chaos.machines.agent.host import Host, HostError, for_agent
 from chaos.machines.docker import engine
 from chaos.machines.docker.commands import begin_command
+from chaos.machines.docker.compose import MARK_VARIABLE, compose_command, is_compose_1
 from chaos.machines.docker.containers import mounts_of
 from chaos.machines.docker.health import OnDemandCheck
 from chaos.machines.docker.machine import helper_for
@@ -89,6 +90,7 @@ def private_copy(
     *,
     has_backup: bool = False,
     images_of: str = "",
+    for_players: bool = False,
 ) -> Iterator[DockerSandbox]:
     """A copy with its images and its firewall, ready to be started. It is removed after the block.
 
@@ -99,7 +101,7 @@ def private_copy(
     if why := engine.missing_for_containers():
         raise InputError(f"a private copy cannot run here: {why}")
     copy = Copy(project, f"bs{secrets.token_hex(3)}", allowed, for_compose_1=is_compose_1(), images_of=images_of)
-    copy = replace(copy, cgroup_parent=parent_of_system())
+    copy = replace(copy, cgroup_parent=parent_of_system(), is_for_players=for_players)
     say(f"making the private copy {copy.id} of {project.name}")
     with (
         removal.removed_afterwards(copy.id) as directory,
@@ -127,8 +129,10 @@ class DockerSandbox(Sandbox):
         self.api = api
         self.host = host
         self._copy = copy
-        self.is_for_players = False
-        """Whether people will work on it with Compose. Set it before the copy is started."""
+        self.added_variables: Mapping[str, Mapping[str, str]] = {}
+        """By service."""
+        self.on_reset: Callable[[], None] = lambda: None
+        """Called whenever its data has been made anew."""
         self._disks: dict[str, Disk] = {}
         self._copied: set[str] = set()
         self._commands: Mapping[str, Sequence[str]] = {}
@@ -142,7 +146,8 @@ class DockerSandbox(Sandbox):
         self._raise_firewall()
         images = self._images()
         self.servers = self._monitoring_servers({name: image["Config"] for name, image in images.items()})
-        self.newer = Release.of(copy, images, directory / "files")
+        editable = editable_mounts(self.project, host) if copy.is_for_players else []
+        self.newer = Release.of(copy, images, directory / "files", editable=editable)
         self.storage = self.newer.storage
         Path(boot_mark(self.id)).touch(exist_ok=False)
 
@@ -151,7 +156,8 @@ class DockerSandbox(Sandbox):
         refuse_unsafe(project)
         project.secrets.update(self.project.secrets)
         self.project.secrets.update(project.secrets)
-        copy = replace(self._copy, project=project, release="older-", known_networks=self._copy.network_names())
+        prefix = "next-" if self._copy.is_for_players else "older-"  # they would see it in a bad release's image
+        copy = replace(self._copy, project=project, release=prefix, known_networks=self._copy.network_names())
         self.project, self._copy = project, copy
         try:
             check_mounts(project, self.host)
@@ -215,7 +221,7 @@ class DockerSandbox(Sandbox):
         # JSON, because the versions of Compose disagree on whether a bare 1e3 or 0o7 is text.
         state_dir.write_private(file, json.dumps(document, ensure_ascii=False, default=str).encode(), durable=False)
         project = [f"--project-name={self.id}", f"--project-directory={self.project.directory}", f"--file={file}"]
-        env = os.environ | {removal.MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
+        env = os.environ | {MARK_VARIABLE: self.id, "DOCKER_HOST": engine.place().url}
         argv = [*compose_command(), *project, *words]
         with (
             log.open("wb") as output,
@@ -259,6 +265,7 @@ class DockerSandbox(Sandbox):
         if template is not None:
             self._clone(template)
         self._provide_data()
+        self.on_reset()
 
     def keep_template(self) -> Template:
         directory = self.directory / removal.TEMPLATE
@@ -315,14 +322,14 @@ class DockerSandbox(Sandbox):
     def use_disk(self, volume: str, disk: Disk) -> None:
         """Let a volume that no container has mounted lie on another disk."""
         self._disks[volume] = disk
-        if self.is_for_players:
+        if self._copy.is_for_players:
             aside = self.directory / "disks" / "link"
             aside.symlink_to(disk.device)
             aside.replace(self._device_of(volume))
 
     def _device_of(self, volume: str) -> str:
         """Players keep one Compose file while the disks change, so that names a link."""
-        if self.is_for_players:
+        if self._copy.is_for_players:
             return str(self.directory / "disks" / volume)
         return self._disks[volume].device
 
@@ -341,13 +348,14 @@ class DockerSandbox(Sandbox):
             document["services"][name]["command"] = [word.replace("$", "$$") for word in command]
         for name in self.servers if self._copy.allowed else ():
             document["services"][name] = paging.confined(document["services"][name])
-        # From the start, or the players' first 'up' would find every service changed, and recreate it.
-        for name, service in document["services"].items() if self.is_for_players else ():
-            service["depends_on"] = self._copy.dependencies_of(name)
+        for name, variables in self.added_variables.items():
+            service = document["services"][name]
+            service["environment"] = {**(service.get("environment") or {}), **variables}
         return document
 
     def document_for_players(self) -> dict[str, Any]:
         """Compose would give all replicas one disk, so new ones get anonymous volumes, as in the original."""
+        self._provide_data()
         document = self._document()
         for name, service in document["services"].items():
             if self.storage.mounts_by_replica(name):

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from chaos.audit.playing.runner import Runner
-from chaos.engine.environment import Environment
+from chaos.engine.environment import Environment, Handover
 from chaos.engine.game import GameDay, Listener
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
@@ -21,7 +21,7 @@ class CopyEnvironment(Environment):
     """
 
     def __init__(
-        self, runner: Runner, targets: Path, hand_over: Callable[[], AbstractContextManager[str]] | None = None
+        self, runner: Runner, targets: Path, hand_over: Callable[[], AbstractContextManager[Handover]] | None = None
     ) -> None:
         self._hand_over = hand_over
         self._runner = runner
@@ -47,7 +47,7 @@ class CopyEnvironment(Environment):
     def weighs(self, prepared: Prepared, *, is_asked: bool) -> bool:
         return False  # that was decided before the copy was made
 
-    def handed_over(self) -> AbstractContextManager[str]:
+    def handed_over(self) -> AbstractContextManager[Handover]:
         return super().handed_over() if self._hand_over is None else self._hand_over()
 
     @property

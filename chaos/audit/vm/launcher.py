@@ -23,11 +23,12 @@ from docker.types import Mount
 from msgspec import structs
 
 from blackstart.errors import InputError, PlatformError
-from chaos.audit.copy.project import Project, compose_command
+from chaos.audit.copy.project import Project
 from chaos.audit.vm import sharing, supervisor
 from chaos.audit.vm.image import controller_image
 from chaos.audit.vm.messages import Cancel, Channel, ComposeCall, ComposeResult, Output, Signal, Start
 from chaos.machines.docker import engine
+from chaos.machines.docker.compose import compose_command
 from chaos.machines.docker.helper import privileges
 from chaos.machines.docker.images.builder import Images
 from chaos.nemesis.lockout import refuse_if_locked, why_locked

@@ -27,7 +27,6 @@ from chaos.audit.copy.trimming import trimmed
 from chaos.audit.discovery.survey import Discovery
 from chaos.audit.docker.containers import is_running
 from chaos.audit.docker.firewall import ALLOWANCES
-from chaos.audit.docker.handover import handed_over
 from chaos.audit.docker.sandbox import DockerSandbox, private_copy, refuse_unsafe
 from chaos.audit.load.traffic import journeys_as_in, traffic_as_in, traffic_of
 from chaos.audit.model.layout import Traffic
@@ -44,6 +43,7 @@ from chaos.commands.new_files import make_directory
 from chaos.commands.operating.cpu_weight import CpuWeight, weighted
 from chaos.commands.progress import never_silent
 from chaos.commands.terminal import console
+from chaos.drills.handover import ForPlayers, handed_over, prepare_for_players
 from chaos.engine.stop import StopRequest
 from chaos.machines.docker import engine
 from chaos.nemesis.lockout import refuse_if_locked
@@ -98,7 +98,9 @@ class Subject:
         allowed: Allowed,
         rehearsals: Rehearsals = NONE,
         cpu_weight: CpuWeight = None,
+        players: ForPlayers | None = None,
     ) -> None:
+        self._players = players
         self._cpu_weight = cpu_weight
         self.rehearsals = rehearsals
         self._files, self._profiles = files or [], split(profiles)
@@ -118,6 +120,7 @@ class Subject:
         options = {"profile": split(profiles), "skip": self.skipped, "allow": self.allowed}
         flags = [f"--{name}={value}" for name, values in options.items() for value in values]
         self.command = shlex.join(["blackstart", "audit", *map(str, files or ()), *flags])
+        self.compose_options = [*(f"--compose={path}" for path in files or [Path()]), *flags]
         paths = [Path(path).absolute() for path in files or [Path()]]
         self._options_of_run = [*(f"--compose={path}" for path in paths), *flags]
         self._said: dict[str, float] = {}
@@ -166,22 +169,33 @@ class Subject:
     def copy(self, stop: StopRequest) -> Iterator[DockerSandbox]:
         has_backup = self.rehearsals.backup is not None
         with private_copy(
-            self.project, self.allowed, self.say, stop, has_backup=has_backup, images_of=self._first_id
+            self.project,
+            self.allowed,
+            self.say,
+            stop,
+            has_backup=has_backup,
+            images_of=self._first_id,
+            for_players=self._players is not None,
         ) as sandbox:
             self._first_id = self._first_id or sandbox.id
             sandbox.options = self._options_of_run
             if self._older is not None:
-                self.say(f"providing the release {self.rehearsals.older}")
+                self.say(
+                    f"providing the release {self.rehearsals.older}" if self.rehearsals.older else "building images"
+                )
                 sandbox.add_older(self._older)
+            if self._players is not None:
+                prepare_for_players(sandbox, self._players)
             yield sandbox
 
     @contextmanager
     def older_release(self) -> Iterator[None]:
-        """Within the block, copies also have the release that an upgrade begins with."""
-        if not self.rehearsals.older:
+        """Within the block, copies also have the release that an upgrade begins with, or that a drill deploys."""
+        release = self.rehearsals.older or (self._players and self._players.release)
+        if not release:
             yield
             return
-        with compose_files_of(self.rehearsals.older, self.project, self._files) as files:
+        with compose_files_of(release, self.project, self._files) as files:
             loaded = project.load(files, self._profiles, self.skipped)
             self._older, _ = trimmed(with_bound_volumes(with_shared_files(loaded, self.project)))
             refuse_unsafe(self._older)
@@ -206,22 +220,20 @@ class Subject:
         return weighted()
 
     @contextmanager
-    def environment(
-        self, targets: Path, values: Sequence[str] = (), *, for_players: bool = False
-    ) -> Iterator[CopyEnvironment]:
+    def environment(self, targets: Path, values: Sequence[str] = ()) -> Iterator[CopyEnvironment]:
         """A copy for game days with a target file. Raises :class:`InputError` if that file could miss it."""
         with ExitStack() as stack:
             with never_silent(lambda: self.step):
-                environment = stack.enter_context(self._started(targets, values, for_players=for_players))
+                environment = stack.enter_context(self._started(targets, values))
             yield environment
 
     @contextmanager
-    def _started(self, targets: Path, values: Sequence[str], *, for_players: bool) -> Iterator[CopyEnvironment]:
+    def _started(self, targets: Path, values: Sequence[str]) -> Iterator[CopyEnvironment]:
         written = targets_on("copy", targets, values)
         load = written.load
         with tempfile.TemporaryDirectory() as scratch, self.first_copy() as sandbox:
-            sandbox.is_for_players = for_players
-            runner, hand_over = Runner(sandbox, Path(scratch), TIMEOUT_S), partial(handed_over, sandbox)
+            runner = Runner(sandbox, Path(scratch), TIMEOUT_S)
+            hand_over = partial(handed_over, runner, sandbox, written)
             if load is None or load.client:
                 Discovery(runner).identify()
             elif load.urls:
@@ -229,7 +241,7 @@ class Subject:
             else:  # an application may listen long before it answers
                 traffic, _ = self.traffic(None, None, None, None, generate=False, follow=False)
                 Discovery(runner).run(traffic)
-            if self._older is None or load is None or not load.journey:
+            if not self.rehearsals.older or load is None or not load.journey:
                 yield CopyEnvironment(runner, targets, hand_over)
                 return
             # A journey that fails even on the working tree's own data would blame the upgrade for a changed API.

@@ -18,6 +18,7 @@ from chaos.playbook import Playbook, find, load
 
 if TYPE_CHECKING:
     from chaos.audit.model.rehearsals import Rehearsals
+    from chaos.drills.handover import ForPlayers
 
 
 class PrivateCopy(NamedTuple):
@@ -46,33 +47,35 @@ class PrivateCopy(NamedTuple):
         return None
 
     def started_for(
-        self, playbook: str, values: Sequence[str], out: Path | None = None, cpu_weight: bool | None = False
+        self, playbooks: Sequence[str], values: Sequence[str], out: Path | None = None, cpu_weight: bool | None = False
     ) -> AbstractContextManager[Environment]:
         """With ``out``, the directory of the results, the command may go on beside an engine in a virtual machine."""
         from chaos.commands.compose.options import Subject
 
-        for_players = may_be_drill(playbook, values)  # before anything is built
-        rehearsals = rehearsals_in(playbook, values)
-        subject = Subject(self.files, self.profiles, self.skipped, self.allowed, rehearsals, cpu_weight)
-        if out is not None and not for_players:  # their pages and their Compose file would be out of reach
+        players = needs_of_players(playbooks, values)  # before anything is built
+        rehearsals = rehearsals_in(playbooks[0], values)
+        subject = Subject(self.files, self.profiles, self.skipped, self.allowed, rehearsals, cpu_weight, players)
+        if out is not None and players is None:  # their pages and their Compose file would be out of reach
             subject.leave_to_a_controller(out)
-        return subject.environment(self.targets, values, for_players=for_players)
+        return subject.environment(self.targets, values)
 
 
-def may_be_drill(playbook: str, values: Sequence[str]) -> bool:
+def needs_of_players(playbooks: Sequence[str], values: Sequence[str]) -> ForPlayers | None:
     """Raises :class:`InputError` for a playbook with mistakes."""
-    written = _read_ahead(playbook, values)
-    return written is None or written.is_drill
+    from chaos.drills.handover import ForPlayers
+
+    written = [playbook for name in playbooks if (playbook := read_ahead(name, values))]
+    return ForPlayers.of(written) if written else ForPlayers()
 
 
 def rehearsals_in(playbook: str, values: Sequence[str]) -> Rehearsals:
     from chaos.audit.model.rehearsals import NONE, Rehearsals
 
-    written = _read_ahead(playbook, values)
+    written = read_ahead(playbook, values)
     return NONE if written is None else Rehearsals.of(written)
 
 
-def _read_ahead(playbook: str, values: Sequence[str]) -> Playbook | None:
+def read_ahead(playbook: str, values: Sequence[str]) -> Playbook | None:
     """None for a pipe, which can be read only once."""
     from chaos.audit.planning.playbooks import PROJECT_VARIABLE
 

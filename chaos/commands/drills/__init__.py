@@ -1,4 +1,4 @@
-"""Serves the live pages of a drill, and lets ``blackstart note`` add to its timeline.
+"""Draws and rehearses drills, serves their pages and their application, and lets ``note`` add to their timelines.
 
 A drill is a game day whose fault lasts until players have mitigated it.
 """

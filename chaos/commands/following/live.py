@@ -23,6 +23,7 @@ from rich.text import Text
 
 from chaos.commands.progress import redraws
 from chaos.planning.prepare import Prepared
+from reports.drill.player_steps import step_of
 from reports.phrases import action_state
 from reports.rundir.events import PHASES
 
@@ -36,14 +37,19 @@ BORDER = 6
 """Columns of the panel's border that its subtitle cannot use."""
 STYLE = {"confirmed": "green", "healed": "green", "mismatch": "red", "failed": "red", "ended": "green"}
 
-INCIDENT = {"harm": "the load is being hurt", "mitigated": "the incident is mitigated", "expired": "the time is up"}
+INCIDENT = {
+    "harm": "the load is being hurt",
+    "mitigated": "the incident is mitigated",
+    "expired": "the time is up",
+    "harmless": "the fault has hurt nobody so far; Ctrl-C ends the drill",
+    "postponed": "the fault is due, and waits until all is well",
+}
 
 
 class ScreenState:
     """What the terminal shows of a running game day, kept up to date from the run's events."""
 
-    def __init__(self, *, is_hidden: bool = False) -> None:
-        self._is_hidden = is_hidden
+    def __init__(self) -> None:
         self.t = 0.0
         self.phase = ""
         self.done: list[str] = []
@@ -75,7 +81,7 @@ class ScreenState:
                 self.done.append(name)
                 return None
             self.phase = name
-            return "the drill has begun" if self._is_hidden and name == "steady-before" else f"phase: {name}"
+            return f"phase: {name}"
         if kind == "fault":
             name, state = str(event["name"]), action_state(str(event.get("fault_kind")), str(event["state"]))
             self.faults[name] = (state, list(event.get("targets", [])), str(event.get("detail", "")))
@@ -99,10 +105,8 @@ class ScreenState:
             fired = event["state"] == "fired"
             self.alarms = [name for name in self.alarms if name != event["name"]] + ([str(event["name"])] * fired)
             return f"alarm {event['name']} {event['state']}"
-        if kind == "restart":
-            return f"{event['node']} was {'replaced' if event['replaced'] else 'restarted'}"
-        if kind == "incident":
-            return INCIDENT[event["state"]]
+        if kind in ("restart", "step", "incident", "lobby", "deadline"):
+            return drill_line(kind, event)
         if kind == "alert":
             muted = event["alertmanager"] not in ("", "active")
             labels = ", ".join(f"{label}={value}" for label, value in event["labels"].items())
@@ -116,7 +120,7 @@ class Display:
     def __init__(self, prepared: Prepared, console: Console) -> None:
         self.prepared = prepared
         self.console = console
-        self.state = ScreenState(is_hidden=prepared.playbook.is_hidden)
+        self.state = ScreenState()
         self.simulated: Callable[[], float] | None = None
         """The clock of a simulation: one with much to repair can take minutes without an event."""
         self.page_url = ""
@@ -232,6 +236,19 @@ class Display:
         if not event:
             return []
         return [Text(redundancy_text(event), style="green" if event["full"] else "red")]
+
+
+def drill_line(kind: str, event: dict[str, Any]) -> str | None:
+    if step := step_of(event):
+        return step.clause
+    if kind == "deadline":
+        return "the diagnosis stays open until the players have set their marks" if event["of"] == "diagnosis" else None
+    if kind == "incident":
+        return ": ".join(filter(None, [INCIDENT.get(event["state"]), event.get("why")])) or None
+    if event["state"] == "closed":
+        return "the drill has begun"
+    failing = [f"{route} ({error})" for route, error in event["left_out"].items()]
+    return f"left out, since they fail even without a fault: {', '.join(failing)}" if failing else None
 
 
 def redundancy_text(event: dict[str, Any]) -> str:

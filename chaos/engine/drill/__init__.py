@@ -1,1 +1,1 @@
-"""Follows a running drill: when its fault harms the load, when the load recovers, and what players restart."""
+"""Conducts a running drill: its lobby, its incident from the injection to the diagnosis, and what players do."""

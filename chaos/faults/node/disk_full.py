@@ -17,6 +17,8 @@ from chaos.machines.linux import Linux
 MIB = 1 << 20
 SLACK_BYTES = MIB
 """Space that a node may have freed since, or that the file system reserves."""
+STEM_IN_DRILLS = "export"
+"""The file's name tells the players no more than a forgotten one would."""
 PROVING_FILLS = 2
 PROOF_S = 5.0
 """How much longer than they should take those are awaited."""
@@ -56,12 +58,13 @@ class DiskFull(Fault[DiskFullOptions, Disk]):
 
     def prepare(self, machine: Disk, spec: Spec, lease: Lease) -> Change:
         left_bytes = int(self.options.left_mib * MIB)
+        if spec.may_be_repaired and isinstance(machine, Linux) and not self.options.every:
+            # It is renewed, or the little that a restart frees would pass for a repair.
+            return machine.fill(lease, spec.targets, left_bytes, STEM_IN_DRILLS)
         change = machine.fill(lease, spec.targets, left_bytes)
         if every_s := self.options.every:
             flapping = _with_agent(machine).flap_filler(lease, spec.targets, left_bytes, every_s)
             return Change(change.apply, change.undo).then(flapping)
-        if spec.may_be_repaired:  # or the little that a restart frees would pass for a repair
-            return change
         return Change(change.apply, change.undo)
 
     def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:

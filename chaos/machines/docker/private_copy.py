@@ -1,18 +1,27 @@
 """Injects faults into the containers of a private copy of a Compose project, including the loss of their disks.
 
-Unlike the user's own containers, they lie on disks that Blackstart made, and may destroy.
+Unlike the user's own containers, they lie on disks that Blackstart made, and may destroy. It may also deploy them anew.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import docker.errors
+
 from blackstart.change import Change, step
+from blackstart.errors import FaultRefused
 from chaos.machines import state_dir
 from chaos.machines.agent.host import for_agent
 from chaos.machines.disposable import Restorable
+from chaos.machines.docker import engine
+from chaos.machines.docker.commands import begin_command
+from chaos.machines.docker.compose import PlayersProject
 from chaos.machines.docker.machine import DockerMachine
+from chaos.machines.docker.replicas import ONE_OFF, replica_of
+from chaos.machines.docker.sharing import PROJECT, SERVICE
+from chaos.machines.errors import RuntimeFailed
 from chaos.machines.loop_disks import LoopDisks
 
 
@@ -20,6 +29,60 @@ class CopyMachine(DockerMachine, LoopDisks, Restorable):
     """The machine that injects faults into a private copy of a Compose project."""
 
     name = "copies"
+
+    # Services, whichever containers they have now.
+
+    @property
+    def project(self) -> PlayersProject:
+        return PlayersProject(self._record.copy_id)
+
+    def service_of(self, node: str) -> str:
+        replica = replica_of(self.nodes[node])
+        assert replica is not None
+        return replica.service
+
+    def containers_of(self, service: str) -> list[str]:
+        labels = [f"{PROJECT}={self._record.copy_id}", f"{SERVICE}={service}", f"{ONE_OFF}=False"]
+        return [container["Id"] for container in self.api.containers(all=True, filters={"label": labels})]
+
+    def _first_of(self, service: str) -> str:
+        if not (containers := self.containers_of(service)):
+            raise FaultRefused(f"{service} has no container")
+        return containers[-1]
+
+    def command_of(self, service: str) -> list[str]:
+        """What its entry point is given."""
+        return list(self.api.inspect_container(self._first_of(service))["Config"]["Cmd"] or ())
+
+    def variables_of(self, service: str) -> dict[str, str]:
+        variables = self.api.inspect_container(self._first_of(service))["Config"]["Env"] or ()
+        return dict(variable.partition("=")[::2] for variable in variables)
+
+    def execute_in(
+        self, service: str, argv: Sequence[str], timeout_s: float, variables: Mapping[str, str] | None = None
+    ) -> tuple[int, str]:
+        """The exit code and output of a command; or 1, and why it has not run to its end."""
+        try:
+            return begin_command(self.api, self._first_of(service), argv, variables).result(timeout_s)
+        except RuntimeFailed as error:
+            return 1, str(error)
+        except TimeoutError:
+            return 1, f"it has not answered within {timeout_s:g} s"
+
+    def remove_containers(self, service: str) -> None:
+        for container in self.containers_of(service):
+            engine.remove(self.api.remove_container, container, force=True, v=True)
+
+    def provide_image(self, image: str) -> None:
+        """Pull an image unless it is there. Raises :class:`FaultRefused`."""
+        try:
+            if not self.api.images(name=image, quiet=True):
+                self.api.pull(image)
+            self.api.inspect_image(image)
+        except docker.errors.DockerException:
+            raise FaultRefused(f"the image {image} is not here, and cannot be pulled") from None
+
+    # Disks.
 
     def image_directory(self) -> Path:
         return state_dir.copies() / self._record.copy_id / "disks"

@@ -7,6 +7,7 @@ nothing (``not-leader``, ``overloaded``); after any other failure it may have ha
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
@@ -44,6 +45,9 @@ RANGE_TIMEOUT_S = 1.0
 BACKOFF_S = 0.03
 SUSPECT_S = 0.3
 """A node that let a request time out gets at most one request in this time until it answers again."""
+
+TIMED_MAX, TIMED_S = 15, 10.0
+"""A node's latency is that of so many calls, if they are no older than this."""
 
 ORDERS_MAX = 1024
 """Sets of nodes whose order by nearness is remembered."""
@@ -117,6 +121,17 @@ class Dispatch:
         self._suspects: dict[str, float] = {}  # node -> when it may be tried next
         self._avoided: list[str] = []
         self._orders: dict[tuple[str, ...], list[str]] = {}
+        self._latest: defaultdict[str, deque[tuple[float, float]]] = defaultdict(partial(deque, maxlen=TIMED_MAX))
+        """By node, when its latest calls were sent, and when they ended."""
+
+    def latency_ms(self) -> dict[str, float]:
+        """By storage node, the median time of the latest calls to it."""
+        since_s = self._world.now() - TIMED_S
+        medians = {}
+        for node, times in self._latest.items():
+            if took_s := sorted(ended_s - sent_s for sent_s, ended_s in times if ended_s > since_s):
+                medians[node] = round(1000 * took_s[len(took_s) // 2], 1)
+        return medians
 
     def avoid(self, nodes: list[str], for_s: float) -> None:
         """Set the nodes to avoid because they are about to stop. A write sent there by a stale route would have an
@@ -132,8 +147,10 @@ class Dispatch:
             self._world.spawn(self._finish(table, command, None, done), "command")
             return
         node, group = at_hand
+        sent_s = self._world.now()
 
         def answered(code: str, result: Any) -> None:
+            self._latest[node].append((sent_s, self._world.now()))
             if not code:
                 if self._suspects:
                     self._suspects.pop(node, None)
@@ -336,11 +353,14 @@ class Dispatch:
 
     @probe("command-send")
     async def _send(self, node: str, group: str, call: Call, timeout_s: float) -> Any:
+        sent_s = self._world.now()
         try:
             result = await self._rpc.start(node, call.method, (group, call.params), timeout_s, call.decoder)
         except RpcError as error:
             self._note(node, error)
             raise
+        finally:
+            self._latest[node].append((sent_s, self._world.now()))
         if self._suspects:
             self._suspects.pop(node, None)
         return result

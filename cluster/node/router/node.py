@@ -102,6 +102,7 @@ class Router:
         return {
             "connections": self._edge.open_connections,
             "answers": {str(status): count for status, count in sorted(self._served.items())},
+            "storage_latency_ms": self.dispatch.latency_ms(),
             "gac_away": self._throttle.alone,
             "transactions_taken_over": self.recovery.taken_over,
         }

@@ -23,7 +23,7 @@ PACKAGES = (
     "tzdata",
 )
 SERVERS = ("haproxy", "redis-server", "redis-cli", "etcd", "mariadbd")
-PROGRAMS = (*SERVERS, "cat", "chown", "df", "locale", "ls", "mkdir", "rm", "sleep")
+PROGRAMS = (*SERVERS, "cat", "chown", "df", "locale", "ls", "mariadb", "mkdir", "rm", "sleep")
 DOCKERFILES = {
     "python": "ENV PYTHONPATH=/packages PIP_NO_INDEX=1",
     "haproxy": """STOPSIGNAL SIGUSR1

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from chaos.audit.copy.project import compose_command
+from chaos.machines.docker.compose import compose_command
 from tests.e2e.audit.notes_project import audit, notes
 from tests.helpers.programs import needs
 

@@ -65,7 +65,7 @@ class Player:
 
     def await_trouble(self, *, pages=True):
         """Wait for an alert; or for failing requests, where no alert ``pages`` in time."""
-        words = ("Alert", "Alarm") if pages else ("Degraded",)
+        words = ("Alert", "Alarm") if pages else ("Degraded", "Outage")
         wait_until(lambda: self.look()["banner"]["word"] in words, 120, lambda: self.seen[-1], every_s=0.5)
 
     def mark(self, mark, text=""):

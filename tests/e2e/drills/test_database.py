@@ -23,7 +23,7 @@ pytestmark = [
     pytest.mark.parametrize("blackstart", ["docker"], indirect=True),
 ]
 SLOW_S = 0.55
-WATCH_S = 4
+SLOW_NODE_MS = 250
 
 
 def shortened_drill(folder, limit_s):
@@ -31,7 +31,7 @@ def shortened_drill(folder, limit_s):
     (draw,) = playbook["method"]
     draw.update(at="6s", latest="8s")
     draw["faults"][0]["for"] = f"{limit_s}s"
-    playbook["drill"]["well-for"] = "10s"
+    playbook["drill"] |= {"well-for": "10s", "runbook": str(PLAYBOOKS / "drills/runbook.md")}
     (folder / "database.yaml").write_text(yaml.safe_dump(playbook))
     return folder / "database.yaml"
 
@@ -53,11 +53,12 @@ class Operator(Player):
     def status(self):
         return self.blackstart.call("cluster", "status", self.cluster, "--json")[1]
 
-    def leaders(self):
-        def leads_the_load(node):
-            return any(replica["leader"] and replica.get("table") == "load" for replica in node["replicas"])
+    def slow_node(self):
+        def found():
+            return [node["name"] for node in self.status()["nodes"] if (node.get("latency_ms") or 0) > SLOW_NODE_MS]
 
-        return [node["name"] for node in self.status()["nodes"] if leads_the_load(node)]
+        (name,) = wait_until(found, 60, every_s=0.5)
+        return name
 
     def respond(self):
         wait_until(lambda: self.look()["banner"]["word"] in ("Degraded", "Alarm"), 120, every_s=0.5)
@@ -87,14 +88,10 @@ def test_the_runbook_passes(blackstart, turn):
     operator = Operator(blackstart, limit_s=240)
     with customer(operator.reading(), every_s=0.05) as failures:
         operator.respond()
-        for node in operator.leaders():
-            operator.mark("cause-found", node)
-            blackstart.call("cluster", "drain", node, operator.cluster, "--force", "--json")
-            drained = time.time()
-            wait_until(lambda: time.time() > drained + WATCH_S)  # noqa: B023
-            if max(failures) < drained + 1:
-                break
-            blackstart.call("cluster", "undrain", node, operator.cluster, "--force", "--json")
+        node = operator.slow_node()
+        operator.mark("cause-found", node)
+        blackstart.call("cluster", "drain", node, operator.cluster, "--force", "--json")
+        wait_until(lambda: operator.look()["banner"]["word"] in ("Mitigated", "Time is up"), 250, every_s=0.5)
     verdict = operator.verdict()
     assert verdict["verdict"] == "passed", verdict["why"]
     assert [verdict["incident"]["diagnosis"]] == verdict["faults"][0]["targets"]

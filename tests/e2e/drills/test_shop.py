@@ -174,7 +174,8 @@ def test_wiping_the_data_fails(shop, fault):
     assert verdict["incident"]["lost_writes"] > 10
     assert verdict["incident"]["mitigated_s"] is not None
     (run,) = shop.folder.glob("runs/2*")
-    assert "db was replaced" in (run / "postmortem.md").read_text()
+    assert "by the repair" in " ".join(verdict["why"])
+    assert "the volume of db was removed" in (run / "postmortem.md").read_text()
     if fault == "disk":  # from the container that is gone
         assert "No space left" in (run / "nodes/db.err").read_text()
     assert containers_of(player) == []

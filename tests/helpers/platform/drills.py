@@ -3,16 +3,19 @@
 import json
 import math
 from collections import defaultdict
+from functools import partial
+from operator import itemgetter
 
 import msgspec
 
+from chaos.engine.drill.options import DrillOptions
 from chaos.engine.game import GameDay
 from chaos.engine.load_window import within
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from cluster.gameday.planning.prepare import prepare
 from loadgen.stats import LoadSecond, RouteSecond
-from reports.rundir.entries import FILE
+from reports.rundir.entries import FILE, Entry
 from reports.rundir.history import REQUEST
 from tests.helpers.platform.machines import PaperMachine
 from tests.helpers.platform.smallest_system import SmallestSystem, Store, Switches
@@ -96,26 +99,36 @@ class DrilledSystem(SmallestSystem):
         self.switches = Switches(self.store)
 
 
-def play(folder, fate_at, *, more="", entries=(), rate=10, actions=(), playbook=PLAYBOOK):
-    """``entries`` are ``(seconds from the injection, mark, text)``; ``actions`` are ``(seconds, function)``."""
+def play(folder, fate_at, *, more="", entries=(), rate=10, actions=(), playbook=PLAYBOOK, **of_drill):
+    """``entries`` are ``(seconds from the injection, mark, text)``; ``actions`` are ``(seconds, function)``.
+
+    Both count from the time at which the fault is due. Entries that the run does not live to see are added afterwards.
+    """
     path = folder / "secret-file.yaml"
     path.write_text(playbook + more)
     prepared, stop = prepare(str(path), seed=987654), StopRequest()
     system = DrilledSystem(prepared.plan.nodes, stop, fate_at, rate)
-    pending = list(actions)
+    zero_wall = []
+
+    def enter(at_s, mark, text, _):
+        entry = Entry(zero_wall[0] + INJECTED_S + at_s, "on call", mark, text, is_early=at_s < 0)
+        with (game.run.path / FILE).open("ab") as file:
+            file.write(msgspec.json.encode(entry) + b"\n")
+
+    pending = sorted([*actions, *((entry[0], partial(enter, *entry)) for entry in entries)], key=itemgetter(0))
 
     def act():
         while pending and system.clock.now() >= INJECTED_S + pending[0][0]:
             pending.pop(0)[1](game)
 
     def hear(event):
-        if event.get("state") == "injecting":
-            lines = [
-                {"wall": event["wall"] + at_s, "who": "on call", "mark": mark, "text": text}
-                for at_s, mark, text in entries
-            ]
-            (game.run.path / FILE).write_text("".join(json.dumps(line) + "\n" for line in lines))
+        if (event.get("phase"), event.get("state")) == ("steady-before", "begin"):
+            zero_wall.append(event["wall"] - event["t"])
             system.scheduler.keep_looking(act)
+        if (event["event"], event.get("state")) == ("run", "end"):
+            for _, work in pending:
+                if isinstance(work, partial):
+                    work(game)
 
-    game = GameDay(prepared, RunOptions(out=folder / "runs"), stop, hear, system)
+    game = GameDay(prepared, RunOptions(out=folder / "runs", drill=DrillOptions(**of_drill)), stop, hear, system)
     return game.play(), game.run

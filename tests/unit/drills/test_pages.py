@@ -11,22 +11,28 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 from rich.console import Console
 
+from blackstart._shared.documents.units import parse_duration
 from canaries.dashboard.source import ShownRun
 from chaos.cli import run as blackstart
 from chaos.commands.drills.pages import DrillPages
 from reports.rundir.entries import read_entries
 from tests.helpers.blackstart import wait_until
-from tests.helpers.platform.drills import outage, play
+from tests.helpers.platform.drills import PLAYBOOK, outage, play
 from tests.helpers.servers.dashboard import TOKEN, served
 
-SECRETS = ("secret title", "secret description", "secret fault", "secret-file", "987654", "power-off", "zone b lost")
+SECRETS = (
+    *("secret title", "secret description", "secret fault", "secret hint", "secret-service", "secret-file", "987654"),
+    *("power-off", "zone b lost"),
+)
 PUBLIC = "drill.example.org"
 
 
 @pytest.fixture
 def run(tmp_path):
     """A drill in the middle of its fault."""
-    _, run = play(tmp_path, {"GET /cart": outage(0, 30)})
+    (tmp_path / "runbook.md").write_text("Look at <the> logs")
+    drill = "drill: {runbook: runbook.md, hints: [secret hint, next], solution: [{compose: [start, secret-service]}], "
+    _, run = play(tmp_path, {"GET /cart": outage(0, 30)}, playbook=PLAYBOOK.replace("drill: {", drill))
     lines = run.events.read_text().splitlines(keepends=True)
     run.events.write_text("".join(line for line in lines if json.loads(line)["t"] < 30))
     run.verdict.unlink()
@@ -62,7 +68,7 @@ class Page:
 @pytest.fixture
 def pages(run):
     made, output = DrillPages(0, f"https://{PUBLIC}"), io.StringIO()
-    made.announce(Console(file=output, width=500), "", is_hidden=True)
+    made.announce(Console(file=output, width=500), is_hidden=True)
     made.show(run.path)
     port = re.search(r"127.0.0.1:(\d+)", output.getvalue())[1]
     with made.served():
@@ -147,3 +153,30 @@ def test_a_note_from_a_terminal(pages, run, capsys):
     ):
         assert blackstart(["note", *words]) == 2
         assert why in capsys.readouterr().err
+
+
+def test_the_players_have_their_runbook_their_limit_and_the_time_that_is_left(pages):
+    page = pages[0].request("")[1]
+    for text in ("Look at &lt;the&gt; logs", "You have 2m to repair the fault", "Time left for the repair"):
+        assert text in page
+
+
+def test_the_facilitator_gives_the_hints_in_turn(pages, run):
+    assert [pages[1].enter("hint", "") for _ in range(3)] == [201, 201, 400]
+    assert [entry.text for entry in read_entries(run.path)] == ["secret hint", "next"]
+
+
+@pytest.mark.parametrize(("text", "added"), [("", "5m"), ("2", "2m"), ("90s", "1m30s"), ("soon", None), ("9h", None)])
+def test_the_facilitator_adds_time(pages, run, text, added):
+    assert (pages[0].enter("more-time", text), pages[1].enter("more-time", text)) == (403, 201 if added else 400)
+    assert [parse_duration(entry.text) for entry in read_entries(run.path)] == (
+        [parse_duration(added)] if added else []
+    )
+
+
+def test_a_mark_before_the_fault_is_told_at_once_that_it_does_not_count(pages, run, capsys):
+    lines = run.events.read_text().splitlines(keepends=True)
+    run.events.write_text("".join(line for line in lines if json.loads(line)["t"] < 12))
+    assert blackstart(["note", pages[0].url, "--mark=acknowledged"]) == 0
+    assert "does not count" in capsys.readouterr().err
+    wait_until(lambda: "Too early" in pages[0].request("")[1])

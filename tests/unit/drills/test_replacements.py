@@ -61,7 +61,7 @@ class Engine:
         self.inspect_container(name)["State"].update(Pid=os.getpid(), Running=True)
         self.done.append(("start", name))
 
-    def exec_create(self, name, argv):
+    def exec_create(self, name, argv, environment):
         self.done.append((argv[0], self.inspect_container(name)["Id"]))
 
     def exec_start(self, made):

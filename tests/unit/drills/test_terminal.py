@@ -11,10 +11,12 @@ from rich.console import Console
 
 from chaos.cli import run as blackstart
 from chaos.commands.compose.private_copy import PrivateCopy
+from chaos.commands.drills.flags import Addresses
 from chaos.commands.drills.pages import hosted
 from chaos.commands.following.live import Display
 from chaos.commands.run import play
 from chaos.commands.show import time_text
+from chaos.engine.environment import Handover
 from chaos.engine.game import GameDay
 from chaos.engine.system import RunOptions
 from cluster.gameday.planning.prepare import prepare
@@ -65,8 +67,8 @@ def test_a_long_verification_is_not_silent(tmp_path, monkeypatch, is_terminal):
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
-def test_a_thread_that_fails_before_enter_is_pressed_keeps_the_drill_from_passing(tmp_path, monkeypatch):
-    def wait_for_enter():
+def test_a_thread_that_fails_before_the_run_keeps_the_drill_from_passing(tmp_path):
+    def crash():
         wiper = threading.Thread(target=Mock(side_effect=OSError("no disk")), name="wiper")
         wiper.start()
         wiper.join()
@@ -74,10 +76,10 @@ def test_a_thread_that_fails_before_enter_is_pressed_keeps_the_drill_from_passin
     def game_day(prepared, options, stop, listener, progress):
         return GameDay(prepared, options, stop, listener, DrilledSystem(prepared.plan.nodes, stop, outage(0, 30), 10))
 
-    monkeypatch.setattr("builtins.input", wait_for_enter)
-    environment = Mock(handed_over=lambda: nullcontext(""), game_day=game_day)
+    environment = Mock(handed_over=lambda: nullcontext(Handover()), game_day=game_day)
     prepared, out = prepared_from(tmp_path, PLAYBOOK), Console(file=io.StringIO())
-    with hosted(environment, prepared, 0, "", out, waits=True) as drill:
+    with hosted(environment, prepared, Addresses(), out, has_players=False) as drill:
+        crash()
         _, verdict = play(environment, prepared, RunOptions(out=tmp_path), out, None, no_human=True, drill=drill)
     assert verdict.exit_code != 0
     assert "the thread 'wiper' failed: OSError: no disk" in " ".join(verdict.why)

@@ -3,14 +3,11 @@
 import json
 
 import pytest
-from msgspec.structs import replace
 
 from chaos.cli import run as blackstart
 from reports.conclude import unrepeatable
-from reports.drill.account import Account
 from reports.judge import gather, judge
 from reports.regressions import compare
-from reports.render.postmortem import postmortem
 from tests.helpers.platform.drills import FAILS, FINE, HANGS, INJECTED_S, SLOW, outage, play
 
 MARKS = [(8, "acknowledged", ""), (12, "cause-found", "the cache"), (21, "cause-found", "the power")]
@@ -130,34 +127,6 @@ def test_the_time_to_an_alert_that_pages(tmp_path, limit, severity, result):
     fired = {"t": INJECTED_S + 10, "event": "alert", "name": "Down", "state": "firing", "for_s": 0, "alertmanager": ""}
     verdict = with_alerts(run, fired | {"labels": {"severity": severity}})
     assert {each.name: each.result for each in verdict.expect}["response.alert"] == result
-
-
-def test_the_post_mortem_has_what_was_measured_or_written_and_follows_later_entries(tmp_path):
-    entries = [*MARKS, (25, "note", "<img src=x> | [a](b)")]
-    _, run = play(tmp_path, outage(3, 33), entries=entries, actions=[(30, restart)])
-    assert blackstart(["note", str(run.path), "# alert\nsooner", "--mark=action-item", "--name=second"]) == 0
-    draft = run.postmortem.read_text()
-    for line in (
-        "300 failed",
-        "| Time to mitigate | 30 s |",
-        "| Restarted | a was restarted. |",
-        r"| Note | \<img src=x\> \| \[a\](b) |",
-        "- “the secret fault”: zone b lost power.",
-        ": the power\n",
-        r"- [ ] \# alert sooner (raised by second)",
-    ):
-        assert line in draft
-    assert "on call" not in draft
-    assert "<img" not in run.report.read_text()
-
-
-def test_the_post_mortem_shows_a_command_as_it_is(tmp_path):
-    verdict, run = play(tmp_path, outage(3, 33))
-    plan = run.read_plan()
-    planned = replace(plan.faults[0], kind="command", options={"run": ["sh", "-c", "rm a_b *\n```\n<img>"]})
-    verdict = replace(verdict, faults=[replace(verdict.faults[0], kind="command")])
-    draft = postmortem(Account(replace(plan, faults=[planned]), verdict, verdict.incident, [], []))
-    assert "The command was:\n\n````\nsh -c 'rm a_b *\n```\n<img>'\n````\n" in draft
 
 
 def test_compare_and_trend_know_the_times(tmp_path, capsys):

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from blackstart.errors import PlatformError
-from chaos.audit.docker.handover import DiskWiper
+from chaos.drills.handover import DiskWiper
 
 REMOVAL = {"Type": "volume", "Actor": {"ID": "copy_data"}}
 

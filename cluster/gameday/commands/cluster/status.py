@@ -29,7 +29,7 @@ from cluster.gameday.commands.ownership import ClusterId
 from cluster.gameday.watch import placement
 from cluster.runtime.control import Control, ControlError
 from cluster.world import ObjectFailed
-from reports.phrases import shortened
+from reports.phrases import latency, shortened
 
 CALL_TIMEOUT_S = 2.0
 WORKERS = 12
@@ -63,8 +63,8 @@ FIGURES = (
 
 TROUBLES = ("disk_trouble", "refusing_writes", "archive_trouble")
 
-COLUMNS = ("zone", "rack", "node", "address", "state", "up", "memory", "groups", "leads", "usage")
-LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage")
+COLUMNS = ("zone", "rack", "node", "address", "state", "up", "memory", "groups", "leads", "usage", "latency")
+LESS_NEEDED = ("memory", "address", "up", "groups", "leads", "usage", "latency")
 """Columns dropped on a narrow terminal, in order; names are never truncated."""
 
 
@@ -124,6 +124,7 @@ def node_rows(made: runtime.Cluster, control: Control) -> Iterator[dict[str, Any
 
     with ThreadPoolExecutor(WORKERS) as pool:
         answers = dict(zip(made.nodes, pool.map(ask, made.nodes), strict=True))
+    latencies = [one.get("storage_latency_ms", {}) for one in answers.values() if not isinstance(one, str)]
     for node in made.nodes.values():
         answer = answers[node.name]
         row = {"name": node.name, "role": node.role, "az": node.az, "rack": node.rack, "address": node.address}
@@ -133,6 +134,8 @@ def node_rows(made: runtime.Cluster, control: Control) -> Iterator[dict[str, Any
         replicas = answer.get("replicas", [])
         leads = sum(1 for replica in replicas if replica.get("leader"))
         figures = {key: answer.get(key) for key in FIGURES}
+        # As the router sees it that waits longest for this node.
+        figures["latency_ms"] = max((seen[node.name] for seen in latencies if node.name in seen), default=None)
         yield {**row, "pid": pids.get(node.name), "answers": True, **figures, "replicas": replicas, "leads": leads}
 
 
@@ -159,6 +162,7 @@ def show_status(
 ) -> None:
     """Print the node table, with as many columns as there is room for."""
     absent = [] if any(row.get("usage") is not None for row in rows) else ["usage"]
+    absent += [] if any(row.get("latency_ms") is not None for row in rows) else ["latency"]
     absent += ["address", "memory"] if made.kind == "embedded" else []  # its nodes have none of their own
     columns = [column for column in COLUMNS if column not in absent]
     for needless in [column for column in LESS_NEEDED if column in columns]:
@@ -225,7 +229,7 @@ def width_of(out: Console, table: Table) -> int:
 def node_table(rows: list[dict[str, Any]], columns: list[str]) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 1), header_style="bold")
     for column in columns:
-        right = column in {"up", "memory", "groups", "leads", "usage"}
+        right = column in {"up", "memory", "groups", "leads", "usage", "latency"}
         table.add_column(column, justify="right" if right else "left", no_wrap=True)
     before = ("", "")
     for row in rows:
@@ -243,6 +247,7 @@ def node_table(rows: list[dict[str, Any]], columns: list[str]) -> Table:
         if row.get("disk_trouble"):
             cells[0] = "[red]aside[/]"
         cells.append("" if row.get("usage") is None else f"{row['usage'] * 100:.0f} %")
+        cells.append("" if row.get("latency_ms") is None else latency(row["latency_ms"]))
         told = dict(zip(COLUMNS, (zone, rack, row["name"], row["address"], *cells), strict=True))
         table.add_row(*(told[column] for column in columns))
     return table

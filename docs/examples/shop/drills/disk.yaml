@@ -11,7 +11,8 @@ method:
       - {name: a large file fills the disk, action: disk-full, targets: db, until: mitigated, for: "${LIMIT:-10m}"}
 drill:
   well-for: ${WELL_FOR:-30s}
-  briefing: You are on call for the shop. Its runbook is drills/runbook.md.
+  briefing: You are on call for the shop.
+  runbook: runbook.md
 expect:
   response: {acknowledged: 3m, cause: 8m}
 safety: {max-duration: 15m}

@@ -28,7 +28,8 @@ method:
           undo: [psql, -U, shop, -c, ALTER TABLE orders DROP CONSTRAINT IF EXISTS short_note]
 drill:
   well-for: ${WELL_FOR:-30s}
-  briefing: You are on call for the shop. Its runbook is drills/runbook.md.
+  briefing: You are on call for the shop.
+  runbook: runbook.md
 expect:
   response: {acknowledged: 3m, cause: 8m}
 safety: {max-duration: 15m}

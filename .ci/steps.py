@@ -154,6 +154,12 @@ STEPS = {
         Step("smoke", 5, slow("-n 3 tests/e2e/smoke"), SHARED + "canaries/{monitor,notify,watch}"),
         Step("pods", 17, slow(f"{PODS}/test_pods.py"), f"chaos/kubernetes {PODS}"),
         Step(
+            "pods-healing",
+            12,
+            slow(f"{PODS}/test_healing.py"),
+            "chaos/kubernetes/{deaths.py,restarts.py,witness.py,faults} reports/healing.py",
+        ),
+        Step(
             "kubernetes",
             14,
             slow(f"{PODS}/test_chart.py {PODS}/test_drill.py {PODS}/test_guide.py {PODS}/test_kubeconfigs.py"),

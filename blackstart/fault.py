@@ -141,6 +141,10 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
         """The node pairs whose traffic the fault disturbs. If its harm is ``cut``, the blast radius counts them."""
         return frozenset()
 
+    def is_over(self, machine: MachineT) -> bool:
+        """Whether it has run its course, so that its ``for`` need not be awaited. Asked only on Kubernetes."""
+        return False
+
     def verify_end(self, machine: MachineT, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
         """Just before reverting, verify the fault again if any nodes were ``restarted`` externally; else None."""
         if not restarted:

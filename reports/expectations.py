@@ -14,7 +14,7 @@ from reports.pressure import HostPressure, Period
 from reports.rundir import CheckResult, Event, Expectation, FaultRecord, LoadSummary, Plan, Recovery
 from reports.rundir.verdict import Result
 
-GRADED_ELSEWHERE = ("alarms", "quiet", "throttled", "response")
+GRADED_ELSEWHERE = ("alarms", "quiet", "throttled", "response", "healing")
 STEADY_STATE = "steady state: "
 """How the names of the probes' results begin."""
 

@@ -17,7 +17,7 @@ import msgspec
 
 from blackstart.claims import Claim
 from blackstart.excuses import Excuse
-from reports import canaries, expectations, metrics, wording
+from reports import canaries, expectations, healing, metrics, wording
 from reports.alerts import expectations as alert_expectations
 from reports.alerts.grading import review
 from reports.alerts.timeline import Watched, watched_in
@@ -133,13 +133,7 @@ def judge(
     ``accepted`` are labels of untested claims, besides those that the run itself accepted."""
     plan, events = evidence.plan, evidence.events
     ended, reason = ending(events, ended, reason)
-    checks = [
-        *run_checks(evidence.run, evidence.history, _required(evidence), plan.extra.get("known_checks", ())),
-        *also,
-    ]
-    if ended != "completed":
-        verified = _came_to(events, "verify")
-        checks = [check if verified and check.name not in WATCHING else _not_reached(check, ended) for check in checks]
+    checks = _checks(evidence, also, ended)
     load = metrics.summarise(evidence.load, sum(evidence.skipped.values()))
     for check in checks:
         if check.name == JOURNEY and check.looked_at:  # requests do not say which of them write
@@ -162,6 +156,8 @@ def judge(
     watched = watched_in(events)
     expect += alert_expectations.grade(plan.expect, watched, faults, ended)
     expect += evidence.system.expectations(plan, ended)
+    healed = healing.healing_in(events, faults, evidence.load, evidence.start_ns)
+    expect += healing.grade(plan.expect.get("healing", {}), healed, faults)
     if ended != "completed":
         expect = [_cut_short(promise, ended) for promise in expect]
     draft = Verdict(
@@ -184,12 +180,22 @@ def judge(
         canaries=canaries.summarise(evidence.probes),
         alarms=alarms,
         damage=_ledger(evidence.run),
+        healing=healed,
         alerts=None if watched is None else review(watched, faults, evidence.load, evidence.start_ns),
     )
     if is_drill(plan):
         draft = _with_incident(draft, evidence, watched, was_host_busy=bool(busy))
     verdict = decided(evidence.system.with_details(draft), plan, reason, list(_gaps(evidence, draft, reason)), accepted)
     return with_named_results(msgspec.structs.replace(verdict, why=_explanation(verdict, busy)), plan)
+
+
+def _checks(evidence: Evidence, also: Sequence[CheckResult], ended: str) -> list[CheckResult]:
+    known = evidence.plan.extra.get("known_checks", ())
+    checks = [*run_checks(evidence.run, evidence.history, _required(evidence), known), *also]
+    if ended == "completed":
+        return checks
+    verified = _came_to(evidence.events, "verify")
+    return [check if verified and check.name not in WATCHING else _not_reached(check, ended) for check in checks]
 
 
 def _with_incident(draft: Verdict, evidence: Evidence, watched: Watched | None, *, was_host_busy: bool) -> Verdict:

@@ -221,7 +221,10 @@ def fault_records(events: Iterable[Event]) -> list[FaultRecord]:
     of the same name was healed is a fault of its own."""
     stories: dict[str, dict[str, object]] = {}
     names: dict[str, str] = {}
+    in_place_s: dict[str, float] = {}
+    is_on_pods = False
     for event in events:
+        is_on_pods |= event.get("event") == "pods"
         if event.get("event") != "fault":
             continue
         told, state = str(event.get("name", "?")), event.get("state")
@@ -236,6 +239,9 @@ def fault_records(events: Iterable[Event]) -> list[FaultRecord]:
             # the effect begins somewhere between the two; what the cluster did counts from the earlier
             story.setdefault("injected_s", event["t"])
             story.setdefault("effect", "not-confirmed")
+            in_place_s[name] = event["t"]
+        elif state == "healing" and is_on_pods and name in in_place_s:
+            story.setdefault("lasted_s", round(event["t"] - in_place_s[name], 3))
         elif state == "healed":
             story["healed_s"] = event["t"]
         if state in ("confirmed", "not-confirmed", "mismatch", "skipped"):

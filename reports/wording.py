@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from blackstart.claims import excused_by
+from reports import healing
 from reports.alerts.grading import UNNOTICED, names_of, word_for_telling
 from reports.canaries import alarm_named_in
 from reports.checkers.application_writes import NAME as JOURNEY
@@ -125,7 +126,7 @@ def proved(verdict: Verdict) -> dict[str, str]:
     If checks of data passed, the rest is left to the tables.
     """
     passed = _passed(verdict)
-    if clauses := _of_incident(verdict) | _of_data(verdict):
+    if clauses := _of_incident(verdict) | _of_healing(verdict) | _of_data(verdict):
         return clauses
     if "recovered" in passed:
         clauses["recovered"] = passed["recovered"].why
@@ -149,6 +150,12 @@ def _of_incident(verdict: Verdict) -> dict[str, str]:
     if verdict.incident is None or verdict.incident.mitigated_s is None:
         return {}
     return {RESPONSE + MITIGATED.key: MITIGATED.clause(verdict.incident)}
+
+
+def _of_healing(verdict: Verdict) -> dict[str, str]:
+    held = [result for result in verdict.expect if result.name.startswith(healing.PREFIX) and result.result == "ok"]
+    clause = f"the pod was {listed([result.why for result in held])}" if held else ""
+    return {result.name: clause for result in held}
 
 
 def _of_data(verdict: Verdict) -> dict[str, str]:
@@ -262,7 +269,7 @@ def broken(verdict: Verdict) -> dict[str, str]:
     for promise in verdict.expect:
         if promise.result != "failed":
             continue
-        if promise.name.startswith(RESPONSE):
+        if promise.name.startswith((RESPONSE, healing.PREFIX)):
             clauses[promise.name] = promise.why
         elif _only_alarms_failed(verdict):
             clauses[promise.name] = _alarm(promise)
@@ -359,7 +366,7 @@ def duration_in_words(fault: FaultRecord) -> str:
     """``for 8 s``; empty if the fault has no end, or took no time."""
     if fault.healed_s is None or fault.injected_s is None or fault.kind in (*_INSTANT, *_REHEARSALS):
         return ""
-    lasted_s = fault.healed_s - fault.injected_s
+    lasted_s = fault.healed_s - fault.injected_s if fault.lasted_s is None else fault.lasted_s
     if lasted_s < SPAN_MIN_S:
         return ""
     return f"for {span(lasted_s)}"
@@ -377,6 +384,8 @@ def has_routes(verdict: Verdict) -> bool:
 
 def place_in(plan: Plan, targets: Sequence[str]) -> str:
     """As :func:`place`, but one external node goes by its name: its zone holds more than the target file names."""
+    if plan.extra.get("nodes_move") and targets:  # so the plan's zones may no longer be theirs
+        return shortened(targets)
     return targets[0] if plan.foreign and len(targets) == 1 else place(targets, plan.nodes)
 
 
@@ -485,7 +494,7 @@ def response(verdict: Verdict) -> list[str]:
 
 def details(verdict: Verdict) -> list[str]:
     """The sentences that follow a verdict's headline: time without writes, redundancy and availability."""
-    sentences = [*response(verdict), *chains(verdict)]
+    sentences = [*response(verdict), *healing.sentences(verdict.healing, verdict.faults), *chains(verdict)]
     went_well = [check for check in verdict.checks if check.result == "ok"]
     sentences += [f"{check.why}." for check in went_well if check.name in ("restores", "deployments")]
     for recovery in verdict.recovery:

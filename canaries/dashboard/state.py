@@ -265,6 +265,9 @@ class PageState(SystemState):
     def _deployment(self, t: float, event: Mapping[str, Any]) -> None:
         self._say(t, "deploy", str(event["text"]))
 
+    def _pod(self, t: float, event: Mapping[str, Any]) -> None:
+        self._say(t, "pod", f"{event['node']} {event['text']}")
+
     def _leader(self, t: float, event: Mapping[str, Any]) -> None:
         if event.get("node") is not None:
             self.elections.append(t)
@@ -365,6 +368,7 @@ _HANDLERS = {
     "phase": PageState._phase,
     "fault": PageState._fault,
     "deployment": PageState._deployment,
+    "pod": PageState._pod,
     "leader": PageState._leader,
     "split": PageState._split,
     "heat": PageState._heat,

@@ -27,18 +27,19 @@ from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work,
 from chaos.engine.view import View
 from chaos.faults.registry import faults
 from chaos.planning.guard import BeyondBudget, assess, enforce, hurt, unreported_groups
-from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_late, to_guard
+from chaos.planning.plan import RunPlan, disturbance, pairs_of, patience_of, resolve_anew, resolve_late, to_guard
 from chaos.planning.targets import NoLeader
 from chaos.playbook.actions import FaultAction, held_until, lasts_until_new_leader, moment_of
 from chaos.playbook.model import Playbook
 from chaos.playbook.moments import Moment
 from chaos.playbook.rehearsals import ON_A_COPY
-from reports.phrases import named
+from reports.phrases import listed, named
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
+OVER_POLL_S = 0.5
 MOMENT_POLL_S = 0.05
 CUE_POLL_S, CUE_WAIT_S = 0.001, 2.0
 ATTEMPTS_MAX = 4
@@ -94,6 +95,8 @@ class Method:
         self.pause = MethodPause(None, clock, emit)
         self.procedures = targets.procedures
         self.watch_for = targets.watch_for
+        self._placement = targets.placement
+        self._is_over = targets.is_over
         self.is_firing: Callable[[str], bool | None] = lambda name: None
         self.incident: IncidentWatch | None = None
         """Set for a drill."""
@@ -272,6 +275,10 @@ class Method:
         elif lasts_until_new_leader(written):
             has_come = partial(self._is_replaced, self.active[action.number].action.targets)
             came, missed = "another node leads", "no other node has led"
+        elif self._is_over is not None:
+            while self.clock.now() < end_s and not self._is_over(self.active[action.number].fault):
+                yield min(end_s, self.clock.now() + OVER_POLL_S)
+            return
         else:
             yield end_s
             return
@@ -321,6 +328,7 @@ class Method:
     def inject(self, planned: Planned, fault_id: str) -> ActiveFault:
         """Resolve a fault's targets, check the blast radius of all active faults, and inject. Not thread-safe."""
         view = self.watch.view
+        planned = self._where_they_are(planned)
         action = resolve_late(planned, self.playbook, self.nodes, self.plan.seed, view.group_views())
         if not action.targets:
             raise NoTargets(f"'{action.name}' has no targets")
@@ -351,6 +359,23 @@ class Method:
             self._event(action, "injected", detail, fault.no_path)
             return standing
         raise PlatformError(f"'{action.name}': the chosen bytes were rewritten before all {ATTEMPTS_MAX} attempts")
+
+    def _where_they_are(self, planned: Planned) -> Planned:
+        """Choose a fault's targets again if nodes have moved. Raises :class:`InputError`."""
+        if self._placement is None:
+            return planned
+        self.nodes = list(self._placement.nodes())
+        # One that is left to chance has had its targets chosen among the nodes without faults.
+        if planned.late or planned.optional or self.nodes == list(self.plan.nodes):
+            return planned
+        anew = resolve_anew(planned, self.playbook, self.nodes, self.plan.seed)
+        if anew.targets == planned.targets:
+            return planned
+        self.emit("note", text=f"nodes have moved, so '{anew.name}' hits {listed(anew.targets) or 'none'}")
+        down = disturbance(anew, self.playbook, self.nodes, self.plan.seed).down
+        if not self.playbook.safety.unsafe and (why := self._placement.over_budget(down)):
+            raise BeyondBudget(f"'{anew.name}' is refused: {why}")
+        return anew
 
     def _disturbed(self) -> Disturbance:
         """The combined impact of this method's faults, other active faults and unrepaired damage."""

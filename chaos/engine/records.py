@@ -111,6 +111,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             # Such a playbook can be played again by its name, wherever Blackstart is.
             "shipped": prepared.path.resolve().parent == PLAYBOOKS and not prepared.variables,
             **environment(prepared, options),
+            **({"nodes_move": True} if about.nodes_move else {}),
         },
     )
 

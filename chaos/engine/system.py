@@ -296,6 +296,8 @@ class About:
     """Whether its nodes are part of this process, so that its faults can harm nothing else."""
     copies: Collection[str] = ()
     """The ids of the private copies of the command that plays it, which may become more."""
+    nodes_move: bool = False
+    """Whether a node may change its zone and rack during a run."""
 
 
 class RunRecords(NamedTuple):
@@ -304,6 +306,18 @@ class RunRecords(NamedTuple):
     run: RunDir
     emit: Emit
     ledger: CorruptionLedger
+
+
+class Placement(Protocol):
+    """The whereabouts and the own limits of nodes that an orchestrator moves."""
+
+    def nodes(self) -> Sequence[NodeRef]:
+        """All nodes, with the zones and racks that they have now."""
+        ...
+
+    def over_budget(self, down: Collection[str]) -> str:
+        """Why the orchestrator's rules forbid these nodes to be down together now; empty if they allow it."""
+        ...
 
 
 class Targets(NamedTuple):
@@ -318,6 +332,9 @@ class Targets(NamedTuple):
     """The impact of each active fault, from any source. Not needed if only one method can inject faults."""
     watch_for: Callable[[Moment], Callable[[], bool]] | None = None
     """Begins to watch for a moment, and returns the function that tells whether it has come."""
+    placement: Placement | None = None
+    is_over: Callable[[Injection], bool] | None = None
+    """Whether a fault has come to its end before its time, if any can."""
 
 
 class Parts(NamedTuple):

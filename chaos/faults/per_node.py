@@ -122,9 +122,12 @@ class PerNode(Fault[Any, Linux | Simulator]):
         return [node for node, target in self._targets.items() if self._has_escaped(target.victim)]
 
     def _has_escaped(self, victim: Victim) -> bool:
-        """Whether the fault ended because its target's process exited. Faults on a host's network outlast that."""
-        outlasts = self.ends_process or (victim.network is None and issubclass(self.kind, LinkFault))
-        return not outlasts and not victim.host.call("alive", process=victim.process)
+        """Whether the fault ended because its target's process exited.
+
+        Faults on a network outlast that, if it is that of a host, or is held by another process, as in a pod.
+        """
+        holder = victim.network if issubclass(self.kind, LinkFault) else victim.process
+        return not self.ends_process and holder is not None and not victim.host.call("alive", process=holder)
 
     def _resolve(self, machine: Linux, spec: Spec, lease: Lease, node: str) -> _Target:
         kind = self.kind(spec.options)

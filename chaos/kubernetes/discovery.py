@@ -16,7 +16,7 @@ from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from chaos.kubernetes import permissions
 from chaos.kubernetes.api import Json, pinned
-from chaos.kubernetes.machine import Pods, PodsWithAgents, unfit
+from chaos.kubernetes.machine import Pods, PodsWithAgents, nodes_of_workload, unfit
 from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import Site
@@ -55,6 +55,7 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     if len(members) > NODES_MAX:
         raise InputError(f"the target file names {len(members)} pods; the limit is {NODES_MAX}")
     _refuse_duplicates(members)
+    _refuse_impossible_restarts(targets, members)
     targets.refuse_unused_roles(members)
     machine = PodsWithAgents if settings.has_agents else Pods
     return TargetRecord(
@@ -76,6 +77,17 @@ def _refuse_impossible_load(targets: TargetFile, settings: Kubernetes) -> None:
     if ADDRESS in (load.host or ""):
         hint = "Name a Service, or use 'ports'."
         raise InputError("load.host: a pod that is replaced gets another address", hint=hint)
+
+
+def _refuse_impossible_restarts(targets: TargetFile, members: list[MachineNode]) -> None:
+    assert targets.kubernetes is not None
+    where = "kubernetes.restart-before-reading"
+    for name in targets.kubernetes.restart_before_reading:
+        if not nodes_of_workload(name, members):
+            known = sorted({member.settings["workload"] for member in members} - {""})
+            raise InputError(f"{where}: '{name}' is no workload of 'nodes'{suggest(name, known)}")
+        if not (targets.load and targets.load.journey):
+            raise InputError(f"{where}: only a journey's writes are read again", hint="Give the load a 'journey'.")
 
 
 def _refuse_duplicates(members: list[MachineNode]) -> None:
@@ -153,6 +165,4 @@ def _data_of(node: MachineNode, pod: Pod, container: str) -> str | None:
     claims = pod.claims(container)
     if len(claims) == 1:
         return claims[0]
-    if any(volume.keys() & STORAGE for volume in pod.spec.get("volumes", ())):
-        return None
-    return NO_DATA
+    return None if pod.has_volume_of(STORAGE) else NO_DATA

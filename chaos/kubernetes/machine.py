@@ -24,23 +24,28 @@ from blackstart.errors import FaultRefused, Unobservable
 from blackstart.machine import HealthCheck, MachineNode, Resource
 from blackstart.nodes import Pair, zones_within
 from chaos.faults.registry import faults
-from chaos.kubernetes import streams, volumes
+from chaos.kubernetes import deaths, streams, volumes
 from chaos.kubernetes.api import ApiError, Json, path_of
 from chaos.kubernetes.on_agents import OnAgents, Sides
-from chaos.kubernetes.pods import OWNER, Pod, selects
+from chaos.kubernetes.pods import OWNER, Pod, lag_s, selects
+from chaos.kubernetes.restarts import replace_pod
 from chaos.kubernetes.settings import Kubernetes
 from chaos.kubernetes.site import NoAgent, Site
+from chaos.kubernetes.witness import PodWitness, is_looping
 from chaos.machines.agent.host import HostError
 from chaos.machines.agent.processes import Process
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.linux import Victim, for_each
+from chaos.machines.orchestrated import Location, Orchestrated
 from chaos.machines.state_dir import write_private
+from reports.phrases import counted
+from reports.rundir.events import Emit
 
 LOG_LINES = 2000
 RETURN_S = 90.0
 """How long an undo waits for a pod to run. Whether it came back is for the game day to judge."""
 WORKLOADS = ("StatefulSet", "ReplicaSet", "DaemonSet")
-SCRATCH = {"emptyDir", "ephemeral", "csi"}
+EPHEMERAL = {"emptyDir", "ephemeral", "csi"}
 """Volumes that are deleted with their pod."""
 BACK_OFF_S = 330.0
 PLACES = "pods.json"
@@ -53,7 +58,7 @@ class Place(NamedTuple):
     host: str
 
 
-class Pods(Clients):
+class Pods(Clients, Orchestrated):
     """The machine whose nodes are the user's Kubernetes pods, controlled through the API alone."""
 
     name = "pods"
@@ -66,6 +71,10 @@ class Pods(Clients):
         self._file = state_dir / PLACES
         self._lock = threading.Lock()
         self._unready_wall_s: dict[str, float] = {}
+        self._ended_by_faults: dict[str, str] = {}
+        """The node of each container that a fault of this process has ended, by the container's id."""
+        self._hosts_at_choice: dict[str, str] = {name: node.settings["host"] for name, node in self.nodes.items()}
+        """Where each node was when targets were last chosen."""
         try:  # another process must undo a fault on the same pod
             stored = json.loads(self._file.read_bytes())
         except FileNotFoundError:
@@ -138,7 +147,17 @@ class Pods(Clients):
 
     def _is_back(self, node: str) -> bool:
         pod = self.pod(node)
-        return pod is not None and not pod.ending and bool(self.process(node))
+        return pod is not None and not pod.ending and bool(self.process(node) or self._own_death(node, pod))
+
+    def _own_death(self, node: str, pod: Pod) -> deaths.Death | None:
+        """How a container has died that was started after a fault of this process had ended the node."""
+        container = self.container(node)
+        death = deaths.latest_death(pod, container)
+        if death is None or death.reason == deaths.START_ERROR or node not in self._ended_by_faults.values():
+            return None
+        # The API server learns of a fault's doing only seconds later.
+        is_faults = self._ended_by_faults.keys() & {death.container_id, pod.running(container)}
+        return None if is_faults else death
 
     def stop(self, nodes: Sequence[str]) -> None:
         hint = "Use pod-evict or pod-delete; in a rolling-restart, say 'with: {by: pod-evict}'."
@@ -147,15 +166,15 @@ class Pods(Clients):
     def check(self, fault: str, nodes: Sequence[str], disturbs: Collection[Resource]) -> None:
         if "process" in disturbs and not faults()[fault].replaces and not isinstance(self, Kill):
             self.stop(nodes)  # which refuses
-        zones = {name: node.az for name, node in self.nodes.items()}
+        zones = {name: self._location(name, host).az for name, host in self._hosts_at_choice.items()}
         if len(nodes) > 1 and len({zones[node] for node in nodes}) == 1:
             for zone in zones_within(zones, nodes):
                 self._refuse_if_moved(zone)
 
     def _refuse_if_moved(self, zone: str) -> None:
-        """Refuse the fault of a whole zone if a pod has entered or left it since the nodes were found."""
-        for name, node in self.nodes.items():
-            was = self.site.zone_of(node.settings["host"])
+        """Refuse the fault of a whole zone if a pod has entered or left it since the targets were chosen."""
+        for name, host in self._hosts_at_choice.items():
+            was = self.site.zone_of(host)
             now = self.site.zone_of(self.host_name(name))
             if was != now and zone in (was, now):
                 raise FaultRefused(f"it would not hit zone {zone} alone: {name} has moved from zone {was} to {now}")
@@ -163,6 +182,47 @@ class Pods(Clients):
     def host_name(self, node: str) -> str:
         self.pod(node)  # which follows a replacement
         return self._places[node].host
+
+    def locate(self) -> dict[str, Location]:
+        self._hosts_at_choice = {name: self.host_name(name) for name in self.nodes}
+        return {name: self._location(name, host) for name, host in self._hosts_at_choice.items()}
+
+    def _location(self, name: str, host: str) -> Location:
+        """The target file may fix a node's zone or rack."""
+        settings = self.nodes[name].settings
+        return Location(settings.get("az") or self.site.zone_of(host), settings.get("rack") or host)
+
+    def witnessed(self, emit: Emit, redact: Callable[[str], str]) -> AbstractContextManager[None]:
+        containers = {node: self.container(node) for node in self.nodes}
+        return PodWitness(self.site, self.pod, containers, self._ended_by_faults, emit, redact).watching()
+
+    def follow(self, node: str) -> Callable[[], str]:
+        pod, container = self.pod(node), self.container(node)
+        if pod is None or pod.ending:
+            return str
+        return partial(deaths.cause_of_end, self.site, pod.uid, container, pod.running(container))
+
+    def expect_end(self, nodes: Iterable[str]) -> None:
+        for node in nodes:
+            if (pod := self.pod(node)) and (container_id := pod.running(self.container(node))):
+                self._ended_by_faults[container_id] = node
+
+    def why_down(self, node: str) -> str:
+        pod = self.pod(node)
+        if pod is None or pod.ending or not (death := self._own_death(node, pod)):
+            return ""
+        restarts = counted(pod.status_of(self.container(node)).get("restartCount", 0), "restart")
+        loop = ", and is in CrashLoopBackOff" if is_looping(pod, self.container(node)) else ""
+        return f"it did not come back, but ended with exit code {death.exit_code} after {restarts}{loop}"
+
+    @property
+    def may_restart_callers(self) -> bool:
+        return bool(self.site.settings.restart_before_reading)
+
+    def restart_callers(self, check: Callable[[], None]) -> None:
+        for workload in self.site.settings.restart_before_reading:
+            for node in nodes_of_workload(workload, self.nodes.values()):
+                replace_pod(self.site, node, self.pod, check)
 
     def over_budget(self, down: Collection[str]) -> str:
         pods = filter(None, map(self.pod, sorted(down)))
@@ -190,9 +250,9 @@ class Pods(Clients):
         if not pod.ready:
             self._unready_wall_s[node] = now_s
             problem = f"it is not ready: {pod.trouble}"
-        lag_s = max(map(_lag_s, probes))
-        began_s = max(now_s - lag_s, self._unready_wall_s.get(node, 0.0))
-        delay_s = lag_s + max(probe.get("initialDelaySeconds", 0) for probe in probes)
+        late_s = max(map(lag_s, probes))
+        began_s = max(now_s - late_s, self._unready_wall_s.get(node, 0.0))
+        delay_s = late_s + max(probe.get("initialDelaySeconds", 0) for probe in probes)
         return HealthCheck(problem, began_s, delay_s)
 
     def execute(self, node: str, argv: Sequence[str], timeout_s: float) -> tuple[int, str]:
@@ -262,15 +322,15 @@ def unfit(pod: Pod) -> str:
     return ""
 
 
-def _lag_s(probe: Json) -> float:
-    """For how long a pod stays ready after it has failed: until several probes in a row have."""
-    return float(probe["failureThreshold"] * max(probe["periodSeconds"], probe["timeoutSeconds"]))
+def nodes_of_workload(name: str, nodes: Iterable[MachineNode]) -> list[str]:
+    """``name`` is such as ``deployment/web``, or only ``web``."""
+    workloads = {node.name: node.settings["workload"] for node in nodes if node.settings["workload"]}
+    return [node for node, workload in workloads.items() if name.lower() in (workload, workload.partition("/")[2])]
 
 
 def _is_replaceable(pod: Pod) -> bool:
     """Whether deleting a pod brings another with the same data."""
-    has_scratch_volume = any(volume.keys() & SCRATCH for volume in pod.spec.get("volumes", ()))
-    return pod.controller in WORKLOADS and not has_scratch_volume
+    return pod.controller in WORKLOADS and not pod.has_volume_of(EPHEMERAL)
 
 
 def _deletion(pod: Pod) -> Json:
@@ -410,10 +470,7 @@ class PodsWithAgents(Pods, OnAgents):
                 raise FaultRefused(f"the volume of {node} would stay broken: {why}", hint=otherwise or None)
 
     def _sides(self, pairs: Collection[Pair]) -> Sides:
-        zones = {}
-        for name, node in self.nodes.items():
-            # Unless the target file fixes its zone, a node is in that of its present pod.
-            zones[name] = node.settings.get("az") or self.site.zone_of(self.host_name(name))
+        zones = {name: self._location(name, self.host_name(name)).az for name in self.nodes}
         return super()._sides(with_clients(pairs, zones))
 
 

@@ -251,7 +251,8 @@ class OnAgents(Remote):
         # Without power, a machine sends no resets for the connections that it had.
         silenced = dict.fromkeys(self.silenced_with(list(targets)))
         silence = self._filter(lease, {"input": [DROP], "output": [DROP]}, silenced, "p")
-        start = Change(undo=[step("start", nodes=list(nodes)), step("find_marks", nodes=disks, mark=mark)])
+        volumes = {node: self._volume(node) for node in disks}
+        start = Change(undo=[step("start", nodes=list(nodes)), step("find_marks_in", volumes=volumes, mark=mark)])
         silence = self._held_networks(targets).then(silence)
         return start.then(silence).then(Change(cut, [step("on_nodes", steps=finish)]))
 
@@ -273,15 +274,23 @@ class OnAgents(Remote):
         return {"pid": pid, "started": started, "cgroup": self.host_of(node).call("freezer_of", pid=pid), "data": data}
 
     def find_marks(self, nodes: Sequence[str], mark: str) -> Effect | None:
-        """Undo step: check that the files that were not synced before the power-off are gone."""
+        """The same step in the journal of an earlier release."""
+        return self.find_marks_in(dict.fromkeys(nodes, ""), mark)
+
+    def find_marks_in(self, volumes: Mapping[str, str], mark: str) -> Effect | None:
+        """Undo step: check that the files that were not synced before the power-off are gone.
+
+        It looks into each node's volume, which is mounted even while its container crashes in a loop.
+        """
 
         def find(node: str) -> Effect:
             try:
-                return unsynced_lost(self.host_of(node).call("take_file", path=f"{self.data_path(node)}/{mark}"))
+                volume = volumes[node] or self._volume(node)
+                return unsynced_lost(self.host_of(node).call("remove_from_volume", volume=volume, file=mark))
             except (HostError, FaultRefused) as error:
                 return Effect("not-confirmed", f"its disk cannot be read afterwards: {error}")
 
-        return Effect.worst(for_each(nodes, find)) if nodes else None
+        return Effect.worst(for_each(volumes, find)) if volumes else None
 
     def probe_powered_off(self, nodes: Sequence[str]) -> Mapping[str, str]:
         source = next((node for node in self.nodes if node not in nodes and self.process(node)), None)
@@ -326,6 +335,8 @@ class OnAgents(Remote):
         return ""
 
     def own_disk_advice(self, node: str) -> str:
+        if not self.nodes[node].device:
+            return f"If {node} keeps no data, give it 'data: none' in the target file."
         return "Use a storage class that gives each claim a block device with ext4, and mount it without subPath."
 
 

@@ -27,6 +27,8 @@ TARGETS: Rules = {
     "deployments": "list", "daemonsets": "list",
 }  # fmt: skip
 WORKERS: Rules = {"jobs": "create list delete", "pods": "list watch delete create", "pods/exec": STREAM}
+OPTIONAL: Rules = {"events": "list"}
+"""A run on targets works without these, and says what it could not see."""
 AGENT: Rules = {"pods": "delete", "deployments/scale": "patch"}
 DATABASE: Rules = {"pods/log": "get"} | dict.fromkeys(
     ("services", "secrets", "persistentvolumeclaims"), "create list delete"
@@ -59,6 +61,8 @@ def _rules(settings: Kubernetes, own: Rules) -> dict[str, Rules]:
     rules = {CLUSTER: {"nodes": "get list"}, settings.namespace: dict(own)}
     if settings.image:  # load and canaries run beside the targets
         rules[settings.namespace].update(WORKERS)
+    if settings.allow_rollout:
+        rules[settings.namespace]["deployments"] += " patch"
     if settings.has_agents and own is TARGETS:  # to tell whether a volume is a pod's own disk
         rules[CLUSTER]["persistentvolumes"] = "get"
         rules[settings.namespace]["persistentvolumeclaims"] = "get"
@@ -199,7 +203,8 @@ def rbac(settings: Kubernetes, own: Rules) -> Iterator[Json]:
     account = {"name": name, "namespace": home}
     yield manifest("ServiceAccount", account)
     for namespace, rules in _rules(settings, own).items():
-        yield from _granted(name, namespace, rules, account)
+        optional = OPTIONAL if own is TARGETS and namespace == settings.namespace else {}
+        yield from _granted(name, namespace, rules | optional, account)
 
 
 def _agents_rbac(settings: Kubernetes, own: Rules) -> Iterator[Json]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 from typing import TypeVar
 
 from chaos.kubernetes.api import TIMEOUT_S, Api, ApiError, Json, path_of
@@ -16,6 +17,8 @@ OWNER, ROLE = "blackstart/owner", "blackstart/role"
 """The labels of all that Blackstart creates."""
 WATCH_S, STALE_S = 20, 10.0
 HOPELESS = ("ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
+TEMPORARY = ("/tmp", "/var/tmp", "/run", "/var/run", "/var/cache", "/dev/shm")
+DELETED_MAX = 1000
 T = TypeVar("T")
 
 
@@ -36,6 +39,11 @@ def _holds(expression: Json, labels: Mapping[str, str]) -> bool:
     if expression["operator"] in ("In", "Exists"):
         return found
     return not found
+
+
+def lag_s(probe: Json) -> float:
+    """How long after a failure a probe gives up: once it has failed several times in a row."""
+    return float(probe["failureThreshold"] * max(probe["periodSeconds"], probe["timeoutSeconds"]))
 
 
 def _controller(metadata: Json) -> tuple[str, str]:
@@ -126,6 +134,13 @@ class Pod:
         conditions = {condition["type"]: condition["status"] for condition in self.status.get("conditions", ())}
         return not self.ending and conditions.get("Ready") == "True"
 
+    def condition_time(self, kind: str) -> str:
+        """When a condition has last changed, as in RFC 3339; empty if the pod has no such condition."""
+        for condition in self.status.get("conditions", ()):
+            if condition["type"] == kind:
+                return str(condition.get("lastTransitionTime") or "")
+        return ""
+
     @property
     def trouble(self) -> str:
         """Why it is not ready."""
@@ -151,6 +166,27 @@ class Pod:
                 paths.append(mount["mountPath"].rstrip("/"))
         return paths
 
+    def scratch_volumes(self) -> set[str]:
+        """The ``emptyDir`` volumes that its containers mount only where temporary files belong."""
+        temporary, others = set[str](), set[str]()
+        for container in (*self.spec["containers"], *self.spec.get("initContainers", ())):
+            for mount in container.get("volumeMounts", ()):
+                is_temporary = any(map(PurePosixPath(mount["mountPath"]).is_relative_to, TEMPORARY))
+                (temporary if is_temporary else others).add(mount["name"])
+        empty = {volume["name"] for volume in self.spec.get("volumes", ()) if "emptyDir" in volume}
+        return (empty & temporary) - others
+
+    def has_volume_of(self, kinds: Collection[str]) -> bool:
+        """Whether it has such a volume that is not for temporary files."""
+        scratch = self.scratch_volumes()
+        return any(volume.keys() & kinds and volume["name"] not in scratch for volume in self.spec.get("volumes", ()))
+
+
+def evict(api: Api, pod: Pod, options: Json) -> None:
+    """Raises :class:`ApiError`, with the status 429 if a disruption budget forbids it."""
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod.name}, "deleteOptions": options}
+    api.request("POST", pod.path("eviction"), eviction)
+
 
 class PodWatch:
     """A view of a namespace's pods that keeps itself up to date.
@@ -164,6 +200,7 @@ class PodWatch:
         self._closing = closing
         self._changed = threading.Condition()
         self._error = ""
+        self._deleted: dict[str, Pod] = {}
         self._list()
         threading.Thread(target=self._follow, name=f"pods of {namespace}", daemon=True).start()
 
@@ -172,6 +209,10 @@ class PodWatch:
         if self._error:
             raise ApiError(self._error)
         return self._pods
+
+    def last_seen(self, uid: str) -> Pod | None:
+        """A pod as it is, or as it was when it was deleted."""
+        return self.pods().get(uid) or self._deleted.get(uid)
 
     def labelled(self, labels: Mapping[str, str]) -> list[Pod]:
         return [pod for pod in self.pods().values() if labels.items() <= pod.labels.items()]
@@ -200,7 +241,9 @@ class PodWatch:
             pod = Pod.of(event["object"])
             pods = self._pods | {pod.uid: pod}
             if event["type"] == "DELETED":
-                del pods[pod.uid]
+                self._deleted[pod.uid] = pods.pop(pod.uid)
+                if len(self._deleted) > DELETED_MAX:
+                    del self._deleted[next(iter(self._deleted))]
             self._publish(pods, event["object"])
 
     def _follow(self) -> None:

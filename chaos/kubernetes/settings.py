@@ -21,6 +21,10 @@ class Kubernetes(Strict):
     agents: bool = Field(default=True, description="with image: whether agents may run as root on the targets' nodes")
     agent_namespace: str = Field(default="blackstart-agents", pattern=NAMESPACE)
     allow_cordon: bool = Field(default=False, description="whether node-cordon may affect other people's pods")
+    allow_rollout: bool = Field(default=False, description="whether a rollout may change a Deployment's pod template")
+    restart_before_reading: list[Exact] = Field(
+        default=[], description="workloads among the nodes, such as caches, to restart before a journey's last reads"
+    )
 
     @model_validator(mode="after")
     def is_consistent(self) -> Kubernetes:

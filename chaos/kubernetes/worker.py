@@ -120,12 +120,12 @@ def pod_disk(process: Process, path: str, uid: str) -> str:
 
 
 @op
-def remove_from_volume(volume: str, file: str) -> None:
-    """Remove a file from a persistent volume, whichever pod has it."""
+def remove_from_volume(volume: str, file: str) -> int:
+    """Remove a file from a persistent volume, whichever pod has it. Returns its size."""
     points = [mount["path"] for mount in mounts(1) if mount["path"].endswith(f"/volumes/{volume}")]
     if not points:
         raise OpFailed(f"{file} cannot be removed while no pod mounts {volume}")
-    take_file(f"/proc/1/root{points[-1]}/{file}")
+    return int(take_file(f"/proc/1/root{points[-1]}/{file}"))
 
 
 def _dead(matches: Callable[[str], bool]) -> list[str]:

@@ -24,10 +24,12 @@ from blackstart.machine import Machine
 from blackstart.nodes import NOTHING, Disturbance
 from chaos.faults.registry import AnyFault, faults
 from chaos.faults.simulator import Simulator, refusal_by
+from chaos.machines.orchestrated import Orchestrated
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_entry, holders
 from chaos.nemesis.journal import Journal, JournalEntry
 from chaos.nemesis.lockout import LockedOut, refuse_if_locked, why_locked
+from chaos.nemesis.orchestrator_ends import OrchestratorEnds
 from chaos.planning.guard import BeyondBudget
 from reports.rundir.clock import boot_s
 
@@ -180,6 +182,7 @@ class PreparedFault:
         if self._ends and not fault.replaces:
             self._change = self._machine.keep_down(self._ends, remount=fault.breaks_disk).then(self._change)
         self._applied = False
+        self._orchestrator_ends = OrchestratorEnds(self._machine, self._processes)
         self._created_wall_s = time.time()
         self.damage, self.no_path = fault.damage, fault.isolated_canaries
 
@@ -226,6 +229,8 @@ class PreparedFault:
     def _apply(self) -> str:
         if listener := self._nemesis.listener:
             listener.ending(self._ends)
+        if isinstance(self._machine, Orchestrated):
+            self._machine.expect_end(self._ends)
         with self._machine.holding(self._lease, self._change.undo):
             self._nemesis.active[self._lease.id] = self
             done = self._change.apply()
@@ -238,7 +243,19 @@ class PreparedFault:
         """Check that the injected fault has taken effect on its targets."""
         if self._fault.needs_process and all(process is None for process in self._processes.values()):
             return Effect("not-confirmed", "none of its targets was running when it was injected")
-        return self._fault.verify(self._machine, self.spec, self._lease)
+        effect = self._fault.verify(self._machine, self.spec, self._lease)
+        self._orchestrator_ends.counts = effect.state == "confirmed"
+        return effect
+
+    def is_over(self) -> bool:
+        """Whether the fault has run its course, or an orchestrator has ended it on all its targets."""
+        with suppress(PlatformError, FaultRefused):  # the read-back at its end reports that
+            if self._fault.is_over(self._machine):
+                return True
+            if self._orchestrator_ends.has_just_ended_all():
+                effect = self._read_back()
+                return effect is not None and effect.state != "confirmed"
+        return False
 
     def renew(self) -> None:
         """Restart the lease, unless the fault has been reverted."""
@@ -292,10 +309,16 @@ class PreparedFault:
         if self.spec.may_be_repaired:
             return None
         try:
-            if replaced := self.replaced():
-                return Effect("not-confirmed", f"{', '.join(replaced)} was replaced in the middle of the fault")
-            before = self._processes if self._machine.external else {}
-            restarted = [node for node, process in before.items() if self._machine.process(node) not in (None, process)]
-            return self._fault.verify_end(self._machine, self.spec, self._lease, restarted)
+            effect = self._read_back()
+            if effect is not None and effect.state != "confirmed" and (why := self._orchestrator_ends.explanation()):
+                return Effect("confirmed", why)
         except Exception as error:  # nothing may prevent the undo
             return Effect("not-confirmed", f"it could not be read back at its end: {error}")
+        return effect
+
+    def _read_back(self) -> Effect | None:
+        if replaced := self.replaced():
+            return Effect("not-confirmed", f"{', '.join(replaced)} was replaced in the middle of the fault")
+        before = self._processes if self._machine.external else {}
+        restarted = [node for node, process in before.items() if self._machine.process(node) not in (None, process)]
+        return self._fault.verify_end(self._machine, self.spec, self._lease, restarted)

@@ -147,6 +147,14 @@ def resolve_late(
     return planned._replace(targets=tuple(node.name for node in chosen))
 
 
+def resolve_anew(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> Planned:
+    """Choose a fault's targets among nodes that have moved since the plan was made."""
+    action = playbook.method[planned.number]
+    if not isinstance(action, FaultAction):
+        return planned
+    return _with_targets(planned, playbook.targets[planned.target_set], action.fault, nodes, seed)
+
+
 def pairs_of(planned: Planned, playbook: Playbook, nodes: Sequence[NodeRef], seed: int) -> frozenset[Pair]:
     """The network links that a fault action disrupts. Raises :class:`InputError` if it needs some and has none."""
     action, by_name = playbook.method[planned.number], {node.name: node for node in nodes}

@@ -143,6 +143,8 @@ def planned(
         playbook = unroll(playbook, nodes, chosen, subject.fault_space)
     elif any(map(moment_of, playbook.possible_actions)):
         raise InputError("'when' is for the system in a target file", hint="Give the action a time with 'at'.")
+    elif playbook.expect.healing:
+        raise InputError("expect.healing is for your own pods", hint="Name them in a target file, with --targets.")
     elif rehearsals := [action.action for action in playbook.method if action.action in ON_A_COPY]:
         hint = "Add --targets and --compose. Blackstart's own database has 'restore' and 'deploy'."
         raise InputError(f"'{rehearsals[0]}' is for a private copy of a Compose project", hint=hint)

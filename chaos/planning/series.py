@@ -146,6 +146,8 @@ def members_of(name: str, playbook: Playbook, nodes: Sequence[NodeRef], seed: in
 
 def rolling(action: RollingRestartAction, members: Sequence[NodeRef], number: int) -> list[Action]:
     options, name = action.with_, action.name or f"rolling restart {number + 1}"
+    if options.by == "rollout":  # Kubernetes sets the order and the pace
+        return [_action(name=name, action=options.by, at=action.at, for_=options.patience, targets=action.targets)]
     return [
         _action(
             name=f"{name}: {node.name}",

@@ -42,7 +42,7 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
     if expect.recovery.writes is not None and playbook.load.rate == 0:
         yield "nothing measures expect.recovery.writes: it needs the open loop, and load.rate is 0"
     # A resolved playbook has every default written out, which is no request to measure it.
-    is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response"}
+    is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response", "healing"}
     if "data" in expect.model_fields_set and not is_resolved and not checks_durability:
         yield (
             "nothing measures expect.data.lost: it needs 'verify.logical: all', one region and the open loop, and with "

@@ -32,7 +32,7 @@ Patience = Annotated[
 ]
 
 
-RollingFault = Literal["restart", "pod-evict", "pod-delete"]
+RollingFault = Literal["restart", "pod-evict", "pod-delete", "rollout"]
 """What a rolling restart is unrolled into."""
 
 
@@ -148,8 +148,10 @@ class RollingOptions(Strict):
 
     every: Duration = Field(default=4.0, description="from one node's stop to the next, at the earliest")
     down: Duration = Field(default=0.5, description="how long each stays down")
-    by: RollingFault = Field(default="restart", description="the fault for each node")
-    patience: Duration = Field(default=300.0, description="how long a node's turn may wait for the one before it")
+    by: RollingFault = Field(default="restart", description="the fault for each node; a rollout is one for all")
+    patience: Duration = Field(
+        default=300.0, description="how long a node's turn may wait for the one before it, or a rollout may take"
+    )
 
 
 class RollingRestartAction(BaseAction):

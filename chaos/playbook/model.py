@@ -215,6 +215,15 @@ class AlarmPromise(Strict):
         return {"name": value} if isinstance(value, str) else value
 
 
+class HealingPromises(Strict):
+    """Limits on how fast Kubernetes reacts, for each target of each fault, from its injection."""
+
+    out_of_service: Duration | None = Field(
+        default=None, gt=0, description="until its pod is not ready, and so leaves its Services"
+    )
+    replaced: Duration | None = Field(default=None, gt=0, description="until a new container or pod is ready")
+
+
 class Expect(Strict):
     """Expectations that this run checks."""
 
@@ -226,6 +235,7 @@ class Expect(Strict):
     quiet: list[AlarmName] = Field(default=[], description="alarms that must not fire at any time")
     throttled: list[ThrottlePromise] = Field(default=[])
     response: ResponsePromises | None = None
+    healing: HealingPromises | None = None
 
 
 class Rollbacks(Strict):

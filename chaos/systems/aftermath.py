@@ -12,7 +12,7 @@ from reports.phrases import every, shortened
 from reports.rundir import CheckResult, Event, Operation
 
 RECOVERED = "recovered"
-_PATIENCE = "if the system only recovers slowly, raise report.after"
+PATIENCE = "if the system only recovers slowly, raise report.after"
 
 
 def recovered(health: TargetHealth) -> CheckResult:
@@ -51,8 +51,8 @@ def still_failing(events: Sequence[Event], operations: Sequence[Operation], dama
     counted = [operation for operation in operations if operation.endpoint not in damaged]
     since = [operation for operation in counted if operation.ended_ns > healing_ns]
     if since and all(operation.outcome != "ok" for operation in since):
-        return f"no request succeeded after the last fault; {_PATIENCE}"
+        return "no request succeeded after the last fault"
     injections = [event["boot"] for event in events if event["event"] == "fault" and event["state"] == "injecting"]
     if dead := dead_routes(counted, min(injections + healings), healings[-1]):
-        return f"no request for {shortened(dead)} succeeded after the last fault; {_PATIENCE}"
+        return f"no request for {shortened(dead)} succeeded after the last fault"
     return None

@@ -16,6 +16,7 @@ from blackstart.system import System
 from chaos.engine.probes.asking import GRACE_S, ProbeTarget, no_answer, objection
 from chaos.engine.view import View, WatchedGroup
 from chaos.machines.docker.containers import Containers
+from chaos.machines.orchestrated import Orchestrated
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems.file import TargetRole
 from chaos.systems.troubles import Cause, Trouble, trouble_in
@@ -207,7 +208,7 @@ class TargetHealth:
             process, who = self._machine.process(name), probe_target(self._machine, name)
             why = ""
             if process is None:
-                cause, why = Cause.NOT_RUNNING, "it is not running"
+                cause, why = Cause.NOT_RUNNING, self._why_down(name)
             elif health:
                 why = self._ask_health(name, process, Question.model_validate(health), who)
             elif check := self._own_check(name):
@@ -225,6 +226,10 @@ class TargetHealth:
         except Exception as error:
             process, why, leads = None, f"it cannot be checked: {error}", False
         self._learn(name, process, why, leads=leads, began_wall_s=began, cause=cause)
+
+    def _why_down(self, name: str) -> str:
+        said = self._machine.why_down(name) if isinstance(self._machine, Orchestrated) else ""
+        return said or "it is not running"
 
     def _ask_health(self, name: str, process: Hashable, question: Question, who: ProbeTarget) -> str:
         asked = question.asks().replace(ADDRESS, who.address)

@@ -112,7 +112,7 @@ class JourneyLoad(CustomLoad):
         restart_callers: Callable[[], None] | None,
         launch: Launch,
     ) -> None:
-        """``check`` raises if the run is to stop. Only a private copy has ``restart_callers``."""
+        """``check`` raises if the run is to stop. Without ``restart_callers``, the writes are read only once."""
         super().__init__(own, cluster, prepared, records, promises=None, password=None, launch=launch)
         self._files = read_journeys(own, self._beside)
         self._awaits_proof = declares_writes(own, self._beside)
@@ -257,7 +257,8 @@ class JourneyLoad(CustomLoad):
         if self._restart_callers is None or not request.exists():
             return
         request.unlink()
-        self._emit("note", text="restarting the copy's callers and caches, to read the writes again")
+        what = "the copy's callers and caches" if self._on_copy else "what the target file names"
+        self._emit("note", text=f"restarting {what}, to read the writes again")
         why_not = ""
         try:
             self._restart_callers()

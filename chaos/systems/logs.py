@@ -56,6 +56,9 @@ class NodeLogs:
             for line in list(lines)[:-LINES_MAX]:
                 del lines[line]
 
+    def redacted(self, text: str) -> str:
+        return redacted(text, self._all_secrets())
+
     def store(self, directory: Path) -> None:
         secrets = self._all_secrets()
         for node in self._machine.nodes:

@@ -11,6 +11,7 @@ from pathlib import Path
 import msgspec
 
 from blackstart._shared.documents.source import name_of
+from blackstart._shared.documents.units import format_duration
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
 from blackstart.fault import Spec
@@ -43,9 +44,12 @@ from chaos.systems.promises import promises_of
 from loadgen.urls import RATE_MAX
 from reports.checkers.workloads.registry import DEFAULT
 from reports.customers import is_of_customers
+from reports.healing import ROLLOUT
 from reports.rehearsals import SURGE
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
+OF_ANY_SYSTEM = {"alarms", "quiet", "response", "healing"}
+"""The fields of ``expect`` that do not need Blackstart's own database."""
 INSTEAD = {
     "restore": "For a Compose project, there is 'restore-backup'.",
     "deploy": "For a Compose project, there is 'upgrade'.",
@@ -148,6 +152,7 @@ def prepare_external(
         playbook = playbook.model_copy(update={"load": playbook.load.model_copy(update=unset)})
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
     _refuse_impossible_rehearsals(prepared, resolved.targets.load, on_copy=on_copy)
+    _refuse_healing_by_the_undo(prepared)
     with access.inspected(resolved.record) as machine:
         groups = resolved.fault_space.groups
         refuse_impossible(
@@ -187,6 +192,24 @@ def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, 
             raise InputError(f"{refusal}: with it, the load would exceed {RATE_MAX} requests a second")
 
 
+def _refuse_healing_by_the_undo(prepared: Prepared) -> None:
+    """A limit for Kubernetes must not be met, or missed, by what Blackstart itself does."""
+    limits = prepared.playbook.expect.healing
+    if limits is None:
+        return
+    longest_s = max(limits.out_of_service or 0.0, limits.replaced or 0.0)
+    for action in prepared.plan.actions:
+        fault = faults().get(action.kind)
+        if fault is None or fault.replaces or action.kind == ROLLOUT:
+            continue
+        if fault.ends_process and limits.replaced:
+            hint = "Use pause, pod-evict or pod-delete."
+            raise InputError(f"expect.healing.replaced: '{action.name}' keeps its pods down itself", hint=hint)
+        if action.end_s - action.start_s < longest_s:
+            hint = f"Give it 'for: {format_duration(longest_s)}' or more: it ends as soon as Kubernetes has ended it."
+            raise InputError(f"expect.healing: '{action.name}' would be undone before the limit", hint=hint)
+
+
 def wants_canaries(playbook: Playbook) -> bool:
     """Whether to run canaries. They write to the user's system, so the playbook must mention them."""
     return playbook.canaries.enabled and bool(playbook.canaries.model_fields_set or alarms_of(playbook))
@@ -206,7 +229,7 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
     verified = playbook.verify.model_dump(exclude={"logical", "scrub", "checks"}, exclude_defaults=True, by_alias=True)
     for name in sorted(verified):
         yield f"verify.{name}: only Blackstart's own database shows that"
-    promised = playbook.expect.model_dump(exclude={"alarms", "quiet", "response"}, exclude_defaults=True, by_alias=True)
+    promised = playbook.expect.model_dump(exclude=OF_ANY_SYSTEM, exclude_defaults=True, by_alias=True)
     recovery = promised.pop("recovery", {})
     if recovery.pop("writes", None) is not None and not (targets.load and targets.load.client):
         yield "expect.recovery.writes: needs a client: give the target file 'load: {client: FILE.py:CLASS}'"
@@ -221,6 +244,8 @@ def unjudgeable(playbook: Playbook, targets: file.TargetFile) -> Iterator[str]:
         for fault in action.faults if isinstance(action, OneOfAction) else [action]:
             if (moment := moment_of(fault)) and (why := why_unobservable(moment, targets)):
                 yield f"method[{number}].when: {why}"
+    if playbook.expect.healing and not targets.kubernetes:
+        yield "expect.healing: only Kubernetes shows that, and the target file names no pods"
     if playbook.is_drill and targets.load is None:
         yield "'until: mitigated' is measured by the load, and the target file has no 'load'"
     response = playbook.expect.response

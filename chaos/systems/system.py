@@ -16,13 +16,25 @@ from chaos.alerts.watch import AlertWatch
 from chaos.engine.host_sampler import Unmarked
 from chaos.engine.realtime import RealClock, Threads
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import About, Canaries, InstrumentedSystem, JudgingProcedure, Parts, Procedure, Targets
+from chaos.engine.system import (
+    About,
+    Canaries,
+    Injection,
+    InstrumentedSystem,
+    JudgingProcedure,
+    Parts,
+    Procedure,
+    Targets,
+)
 from chaos.machines.docker import engine
 from chaos.machines.docker.containers import Containers
+from chaos.machines.errors import RuntimeFailed
+from chaos.machines.orchestrated import Orchestrated
 from chaos.machines.record import KIND, TargetRecord
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
+from chaos.nemesis.nemesis import PreparedFault
 from chaos.planning.prepare import Prepared, alerts_of
-from chaos.systems.aftermath import recovered, still_failing
+from chaos.systems.aftermath import PATIENCE, recovered, still_failing
 from chaos.systems.alerts import servers_of
 from chaos.systems.crowds import WithCrowds
 from chaos.systems.file import TargetFile
@@ -32,6 +44,7 @@ from chaos.systems.load import CustomLoad
 from chaos.systems.locks import refuse_taken
 from chaos.systems.logs import NodeLogs
 from chaos.systems.moments import Moments
+from chaos.systems.placement import MovingNodes
 from chaos.systems.plug_in import call
 from chaos.systems.promises import history_checks, promises_of
 from chaos.systems.resolve import ResolvedTargets, system_on
@@ -58,6 +71,10 @@ def _unmarked(targets: TargetFile, record: TargetRecord, *, on_copy: bool) -> Un
     return "pods" if targets.kubernetes else "anywhere"
 
 
+def _is_over(fault: Injection) -> bool:
+    return isinstance(fault, PreparedFault) and fault.is_over()
+
+
 class ExternalSystem(InstrumentedSystem):
     """A system under test described by a target file. It is set up and torn down only if it has a system plug-in."""
 
@@ -80,11 +97,12 @@ class ExternalSystem(InstrumentedSystem):
         shared = [IN_ZONES] if self.record.clients_in_zones else shared
         unmarked = _unmarked(self.targets, self.record, on_copy=prepared.on_copy)
         promises = promises_of(self.targets, prepared.plan.nodes)
-        self.about = About(KIND, self.record.id, shared, frozenset(checks()) - seen, unmarked, promises)
+        unseen, nodes_move = frozenset(checks()) - seen, self.targets.kubernetes is not None
+        self.about = About(KIND, self.record.id, shared, unseen, unmarked, promises, nodes_move=nodes_move)
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self.restart_callers: Callable[[], None] | None = None
-        """Set for a private copy. Raises :class:`~loadgen.journey.verification.NotRestarted`."""
+        """Set for a private copy, and where the user allows it. Raises :class:`NotRestarted`."""
         self.is_set_up = False
         """Set for a private copy on which the commands of the journeys' setup have been run."""
         self.rehearsals: dict[str, JudgingProcedure] = {}
@@ -95,6 +113,7 @@ class ExternalSystem(InstrumentedSystem):
         self._health: TargetHealth | None = None
         self._load: CustomLoad | None = None
         self._closing = contextlib.ExitStack()
+        self._witnessing = contextlib.ExitStack()
         self._policies: dict[str, str] = {}
         """The restart policy of each node's first container, as last seen."""
         self._before: tuple[Snapshot, list[str]] | None = None
@@ -108,6 +127,11 @@ class ExternalSystem(InstrumentedSystem):
         self._closing.callback(logs.store, self.records.run.nodes)
         if self.prepared.playbook.is_drill or self.rehearsals:
             self._closing.enter_context(in_background(logs.keep_collecting, "logs"))
+        if isinstance(self.machine, Orchestrated):
+            self._closing.enter_context(self._witnessing)
+            self._witnessing.enter_context(self.machine.witnessed(self.records.emit, logs.redacted))
+            if self.machine.may_restart_callers:
+                self.restart_callers = partial(self._restart_named, self.machine)
         if self._plug_in is not None:
             self.records.emit("note", text=f"setting up {self._plug_in.name} on {', '.join(self.nodes)}")
             self._call("set_up", lambda: self.stop.requested)
@@ -152,6 +176,10 @@ class ExternalSystem(InstrumentedSystem):
         else:
             procedures[SURGE] = Surges(plan, self.prepared.playbook.load.rate, load.statistics, emit)
         targets = Targets(plan.nodes, health, faults, procedures, watch_for=Moments(machine, health, load).watch_for)
+        if isinstance(machine, Orchestrated):
+            targets = targets._replace(
+                placement=MovingNodes(machine, plan.nodes, machine.over_budget), is_over=_is_over
+            )
         return Parts(
             targets,
             load,
@@ -194,7 +222,14 @@ class ExternalSystem(InstrumentedSystem):
         if self.stop.requested:
             raise NotRestarted("the run was stopped")
         self._health.close()
+        self._witnessing.close()
         self.restart_callers()
+
+    def _restart_named(self, machine: Orchestrated) -> None:
+        try:
+            machine.restart_callers(self.stop.check_hurry)
+        except RuntimeFailed as error:
+            raise NotRestarted(str(error)) from None
 
     def _await_health(self, health: TargetHealth) -> None:
         def well_within(limit_s: float, *, patient: bool) -> bool:
@@ -230,6 +265,8 @@ class ExternalSystem(InstrumentedSystem):
         if not in_vain and not self.stop.requested:
             run = self.records.run
             in_vain = still_failing(read_events(run.events)[0], read_history(run.history)[0], self._health.damaged)
+            if in_vain and not self._health.unhealthy():  # or more time would not help
+                in_vain += f"; {PATIENCE}"
         return [
             *(check for rehearsal in self.rehearsals.values() for check in rehearsal.checks),
             recovered(self._health),

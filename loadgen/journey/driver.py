@@ -42,7 +42,7 @@ from reports.rundir.history import SWEEP, SWEEP_PAST_CACHES
 SECRETS_VARIABLE = "BLACKSTART_JOURNEY_SECRETS"
 PROVED, PROGRESS, WRITES = "proof.jsonl", "progress.jsonl", "final-reads.json"
 """Files beside the orders. The first two go to the controller, and the last comes from it."""
-RESTART_WANTED, RESTARTED = "restart-wanted", "restarted.txt"
+RESTART_WANTED, RESTARTED = "restart-wanted.jsonl", "restarted.txt"
 """The driver's request to restart callers and caches, and the controller's answer: why it has not, or nothing."""
 POLL_S = 0.05
 SIGNED_IN_AHEAD = 2
@@ -101,7 +101,8 @@ def sweep(path: Path, new_visitor: Callable[[ValueLog], Visitor], patience_s: fl
 def await_restart(path: Path) -> None:
     """Have the controller restart callers and caches. Raises :class:`NotRestarted`."""
     answer = path.with_name(RESTARTED)
-    path.with_name(RESTART_WANTED).touch()
+    with path.with_name(RESTART_WANTED).open("a") as request:
+        request.write("{}\n")  # only a file that grows reaches the controller from another machine
     while not answer.exists():
         timekeeping.sleep(POLL_S)
     why_not = answer.read_text(encoding="utf-8")

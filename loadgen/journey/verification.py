@@ -1,4 +1,4 @@
-"""Looks for the writes of all journeys after the load; on a private copy, once more past the caches.
+"""Looks for the writes of all journeys after the load; where restarts are allowed, once more past the caches.
 
 A cache that is filled on writing shows a lost write to every read. So after the first reading, the callers and caches
 are restarted, and everything is read again. That restart might lose data by itself, which would not be the fault's
@@ -28,7 +28,7 @@ FIRST_PATIENCE_S = 5.0
 
 
 class NotRestarted(Exception):
-    """Raised if a private copy's caches and callers were not restarted harmlessly for a second round of final reads.
+    """Raised if a system's caches and callers were not restarted harmlessly for a second round of final reads.
 
     The text says why.
     """

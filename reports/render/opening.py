@@ -13,7 +13,7 @@ from reports.drill.secrecy import is_drill
 from reports.figures import recovery_step, with_figures
 from reports.metrics import percentile
 from reports.phrases import counted, latency, moment, percent, seconds, sentence, shortened, span
-from reports.render import incident
+from reports.render import healing, incident
 from reports.render.headline import clauses, fitting, headline
 from reports.render.lanes import Timeline
 from reports.render.layout import Fact, Link, Opening, ResultCard, Statement, Story, Tile
@@ -58,7 +58,7 @@ def headline_of(run: ReportedRun) -> str:
 
 def facts_of(run: ReportedRun, headline: str) -> list[Fact]:
     """The lines below the headline. Those with a tone qualify the verdict."""
-    facts = [*_setting(run), *incident.facts(run), *_other_results(run.verdict, headline)]
+    facts = [*_setting(run), *incident.facts(run), *healing.facts(run.verdict), *_other_results(run.verdict, headline)]
     return [*facts, *reservations(run.verdict.claims), *_unjudged(run)]
 
 

@@ -16,7 +16,7 @@ from reports.first_violation import Violation, circumstances
 from reports.metrics import SLOW_S
 from reports.phrases import capitalised, counted, latency, seconds
 from reports.pressure import HostPressure
-from reports.render import lanes, logs
+from reports.render import healing, lanes, logs
 from reports.render.charts import Axis, nice_ceiling
 from reports.render.lanes import Key, Lane, Remark, Timeline, packed
 from reports.render.run import ReportedRun
@@ -66,7 +66,7 @@ class _Overview:
 
     def timeline(self, *, with_logs: bool) -> Timeline:
         wrong = [*self._findings(), *self._probes()]
-        rows = [*self._faults(), *self._load(), *wrong]
+        rows = [*self._faults(), *healing.pod_lanes(self._verdict, self._axis), *self._load(), *wrong]
         if not wrong:
             rows += self._longest_wait()
         rows += [*self._alarms(), *self._busy_host(), *self._leaders()]

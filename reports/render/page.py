@@ -10,7 +10,7 @@ from markupsafe import Markup
 from reports import wording
 from reports.judge import Evidence
 from reports.phrases import capitalised, counted, every
-from reports.render import alerts, availability, chain, checks, incident, ledger, logs, replay_command, review
+from reports.render import alerts, availability, chain, checks, healing, incident, ledger, logs, replay_command, review
 from reports.render.lanes import Timeline
 from reports.render.layout import Opening, Section, html, list_section, report, sheets
 from reports.render.opening import opening
@@ -51,6 +51,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
         *availability.load_section(run),
         *alerts.section(run.verdict),
         *_faults(run),
+        *healing.section(run.verdict),
         *chain.section(run),
         *review.sections(run),
         *availability.canary_section(run),

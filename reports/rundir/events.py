@@ -55,6 +55,8 @@ summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[
 incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well;
            expired; harmless: it has hurt nobody so far; postponed, with why: the fault is due, and waits; baseline,
            with since_s: the load before that was disturbed
+pods       of the user's pods. state: begin, with unseen: what the account may not see; end
+pod        what Kubernetes has done to one: the fields of ``PodEvent`` in :mod:`reports.rundir.verdict`
 lobby      of a drill. state: open, with left_out: {route: the error that it has without a fault}; closed
 deadline   of a drill. of: repair | diagnosis, until_s: when the players' time for it ends
 step       of a drill on a private copy: what the players have done, as in :mod:`reports.drill.player_steps`

@@ -64,6 +64,8 @@ class FaultRecord(msgspec.Struct, kw_only=True, frozen=True):
     targets: list[str] = []
     injected_s: float | None = None
     healed_s: float | None = None
+    lasted_s: float | None = None
+    """Only on pods, whose return can take long: the time from the end of the injection to the beginning of the undo."""
     effect: Literal["confirmed", "not-confirmed", "mismatch", "planned", "skipped"] = "planned"
     detail: str = ""
 
@@ -342,6 +344,39 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     """Those that had had too few requests by then to be judged."""
 
 
+class PodEvent(msgspec.Struct, kw_only=True, frozen=True):
+    """Something that Kubernetes has done to a node's pod, or has said of it.
+
+    ``at_s`` is when the API server told it, and ``cluster_time`` the time that it gave, as in RFC 3339.
+    """
+
+    at_s: float
+    node: str
+    pod: str
+    state: Literal["unready", "ready", "died", "restarted", "crash-loop", "evicted", "deleted", "replaced"]
+    text: str
+    cluster_time: str = ""
+    last_lines: list[str] = []
+    """Of the log of a container that has died."""
+
+
+class RolloutCost(msgspec.Struct, kw_only=True, frozen=True):
+    """The requests that were under way during a rollout, and how many of them failed."""
+
+    fault: str
+    sent: int
+    failed: int
+
+
+class Healing(msgspec.Struct, kw_only=True, frozen=True):
+    """What Kubernetes did to the pods of a run. ``unseen`` says what the account had no right to see."""
+
+    events: list[PodEvent] = []
+    rollouts: list[RolloutCost] = []
+    watched_until_s: float = 0.0
+    unseen: str = ""
+
+
 class CanaryLatency(msgspec.Struct, kw_only=True, frozen=True):
     """The latency of the canaries' right answers by zone, endpoint and operation: median and 99th percentile, in ms."""
 
@@ -434,6 +469,8 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
     """None unless the target file names a Prometheus."""
     incident: Incident | None = None
     """None unless the run is a drill whose fault was injected."""
+    healing: Healing | None = None
+    """None unless the nodes were pods of the user's."""
     logical_validation: NamedResult | None = None
     """The checks of the clients' recorded operations. None unless the run was on our database."""
     scrub: ScrubResult | None = None

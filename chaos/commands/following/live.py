@@ -96,6 +96,8 @@ class ScreenState:
         if kind == "node":
             why = f" ({event['detail']})" if event["state"] == "ended" else ""
             return f"{event['node']} is {event['state']}{why}"
+        if kind == "pod":
+            return f"{event['node']} {event['text']}"
         if kind == "probe":
             result = (
                 "has no data" if event.get("no_data") else f"{event['value']} {'holds' if event['ok'] else 'FAILS'}"

@@ -17,8 +17,7 @@ from blackstart.options import Strict
 from chaos.faults.fields import Duration
 from chaos.kubernetes.api import Api, ApiError, Json
 from chaos.kubernetes.machine import Pods
-from chaos.kubernetes.manifests import manifest
-from chaos.kubernetes.pods import Pod
+from chaos.kubernetes.pods import Pod, evict
 from chaos.machines.linux import for_each
 
 NOTICE_S = 30.0
@@ -107,11 +106,7 @@ class PodEvict(Removal):
 
     def remove(self, api: Api, pod: Pod, options: Json) -> None:
         try:
-            api.request(
-                "POST",
-                pod.path("eviction"),
-                manifest("Eviction", {"name": pod.name}, "policy/v1", deleteOptions=options),
-            )
+            evict(api, pod, options)
         except ApiError as error:
             if error.status == HTTPStatus.TOO_MANY_REQUESTS:
                 raise FaultRefused(f"{pod.name} was not evicted: {error}") from None

@@ -173,7 +173,7 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
     # Whether their target is dead does not matter to these.
     **real(REAL, ["bit-rot"], dead=False),
     **real(("cluster", "engines", "kubernetes"), ["api-fault", "drain"], dead=False),
-    **real(("pods", "pods-with-agents"), ["pod-delete", "pod-evict", "node-cordon"], dead=False),
+    **real(("pods", "pods-with-agents"), ["pod-delete", "pod-evict", "node-cordon", "rollout"], dead=False),
     **real(("pods",), ["restart"]),
     **real(("cluster", "copies"), ["disk-lost"], dead=False),
     **real(("containers", "copies", "hosts", "pods", "pods-with-agents"), ["command"]),

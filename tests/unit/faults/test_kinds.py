@@ -26,7 +26,7 @@ method:
   - {{name: first, action: {kind}, targets: who, {more}}}
 """
 ONE, BUDGET = "node=storage-a1", "beyond the playbook's budget"
-OF_PODS = ("pod-delete", "pod-evict", "node-cordon")
+OF_PODS = ("pod-delete", "pod-evict", "node-cordon", "rollout")
 WITHOUT_PLAYBOOK = ("command", "random-faults")
 """Like those of pods, they are shown on other pages."""
 MISUSES = {

@@ -10,68 +10,17 @@ import pytest
 from blackstart.errors import FaultRefused, InputError
 from blackstart.fault import Spec
 from chaos.engine.probes.asking import objection
-from chaos.kubernetes import discovery, permissions, site
 from chaos.kubernetes.api import Api, ApiError
 from chaos.kubernetes.machine import PodsWithAgents, with_clients
-from chaos.kubernetes.pods import ZONE, Pod, selects
+from chaos.kubernetes.pods import selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.agent.host import HostError
 from chaos.machines.registry import connect
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
-from chaos.systems.file import TargetFile
 from chaos.systems.health import TargetHealth, probe_target
 from tests.helpers.blackstart import wait_until
-
-SELECTOR = {"matchLabels": {"app": "web"}}
-
-
-class Namespace:
-    def __init__(self, folder):
-        self.folder, self.pods, self.volume = folder, {}, {"csi": {"fsType": "ext4"}}
-        self.objects = {"deployments": [{"metadata": {"name": "web"}, "spec": {"selector": SELECTOR, "replicas": 3}}]}
-
-    def add(self, name, zone, owner="web-5d8f", **spec):
-        owners = [{"kind": "ReplicaSet", "name": owner, "controller": True}]
-        meta = {"name": name, "uid": name, "namespace": "shop", "labels": {"app": "web"}, "ownerReferences": owners}
-        status = {
-            "podIP": f"192.0.2.{len(self.pods) + 1}",
-            "hostIP": "192.0.2.100",
-            "conditions": [{"type": "Ready", "status": "True"}],
-            "containerStatuses": [{"name": "app", "containerID": f"cri://{name}", "state": {"running": {}}}],
-        }
-        spec |= {"nodeName": f"node-{zone}", "containers": [{"name": "app"}]}
-        self.pods[name] = Pod.of({"metadata": meta, "spec": spec, "status": status})
-
-    def items(self, resource, *_):
-        return self.objects.get(resource, [])
-
-    def request(self, method, path):
-        assert method == "GET"
-        return {"metadata": {"labels": {ZONE: path[-1]}}, "spec": {"volumeName": "disk", **self.volume}}
-
-    def add_with_claim(self, name, zone, claim="data", **mount):
-        self.add(name, zone, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": claim}}])
-        self.pods[name].container()["volumeMounts"] = [{"name": "v", "mountPath": "/data", **mount}]
-
-    def record(self, **nodes):
-        written = {"kubernetes": {"context": "c", "namespace": "shop"}, "nodes": nodes or {"web": {}}}
-        return discovery.discover(TargetFile.model_validate(written), self.folder / "targets.yaml", "bs000001")
-
-    def with_agents(self):
-        return PodsWithAgents("bs000001", self.record().members, self.folder)
-
-
-@pytest.fixture
-def namespace(tmp_path, monkeypatch):
-    made = Namespace(tmp_path)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr(site, "Api", lambda _: made)
-    monkeypatch.setattr(site, "PodWatch", lambda *_: SimpleNamespace(pods=lambda: made.pods, labelled=lambda _: []))
-    monkeypatch.setattr(permissions, "require", lambda *_: None)
-    for name, zone in {"one": "a", "two": "a", "three": "b"}.items():
-        made.add(name, zone)
-    return made
+from tests.unit.kubernetes.namespace import SELECTOR
 
 
 def test_a_replacement_takes_over_the_node_for_every_process(namespace):

@@ -10,11 +10,13 @@ from typing import Any
 
 from blackstart.excuses import Excuse
 from reports.metrics import ANSWERS_ONLY
+from reports.phrases import listed, span
 from reports.pressure import HostPressure, Period
 from reports.rundir import CheckResult, Event, Expectation, FaultRecord, LoadSummary, Plan, Recovery
 from reports.rundir.verdict import Result
 
 GRADED_ELSEWHERE = ("alarms", "quiet", "throttled", "response", "healing")
+FAILOVER = "failover"
 STEADY_STATE = "steady state: "
 """How the names of the probes' results begin."""
 
@@ -44,12 +46,31 @@ def grade(plan: Plan, measured: Measurements) -> list[Expectation]:
     data = dict(expected.pop("data", None) or {})
     if data.get("lost") is not None:
         results.append(_loss(int(data["lost"]), measured.checks, plan))
+    if expected.pop(FAILOVER, None):
+        results.append(_failover(measured))
     results += [_unknown(name, str(value), "this version cannot grade it") for name, value in expected.items() if value]
     return [*results, *_steady_state(plan, measured)]
 
 
 def _unknown(name: str, expected: str, why: str) -> Expectation:
     return Expectation(name=name, expected=expected, measured="not known", result="unknown", why=why)
+
+
+def _failover(measured: Measurements) -> Expectation:
+    """Grade that another node came to lead during each fault that waited for it."""
+    expected = "a new leader during the fault"
+    faults = {fault.name: fault for fault in measured.faults if fault.effect == "confirmed"}
+    ends = [event for event in measured.events if event.get("failover_of") in faults]
+    if not ends:
+        return _unknown(FAILOVER, expected, "no confirmed fault has waited for a new leader")
+    missed = next((event for event in ends if not event["ok"]), None)
+    if missed is None:
+        return Expectation(name=FAILOVER, expected=expected, measured="a new leader", result="ok")
+    fault = faults[missed["failover_of"]]
+    began_s, ended_s = fault.injected_s or 0.0, float(missed["t"])
+    why = f"no other node took the place of {listed(fault.targets)} within {span(ended_s - began_s)}"
+    result = Expectation(name=FAILOVER, expected=expected, measured="none", result="failed", why=why)
+    return measured.pressure.qualify(result, [(began_s, ended_s)], excusable=True)
 
 
 _RECOVERY = {

@@ -164,6 +164,8 @@ class _Narrator:
     ) -> Violation:
         at_s = self._seconds(write.ended_ns)
         text = f"{subject} was acknowledged at {seconds(at_s)}"
+        if write.is_earlier:
+            at_s, last_seen, text = 0.0, None, f"{subject} was acknowledged in an earlier run"
         last_seen_s = missing_s = None
         if last_seen is not None:
             last_seen_s = self._seconds(last_seen.invoked_ns)

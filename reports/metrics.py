@@ -71,7 +71,8 @@ def percentile(values: Sequence[float], share: float) -> float | None:
 
 def load_operations(operations: Iterable[Operation]) -> list[Operation]:
     """The operations that the load sent, without the final verification reads."""
-    return [operation for operation in operations if not operation.is_final and operation.table != JOURNEYS]
+    of_this_run = (operation for operation in operations if not operation.is_earlier)
+    return [operation for operation in of_this_run if not operation.is_final and operation.table != JOURNEYS]
 
 
 def is_good(operation: Operation) -> bool:

@@ -10,10 +10,13 @@ from reports.rundir import Finding, Verdict
 
 
 def violation_times(verdict: Verdict, check_name: str | None = None) -> list[float]:
-    """The times of the operations that failed checks name, or one of them, in seconds of the run and in order."""
+    """The times of the operations that failed checks name, or one of them, in seconds of the run and in order.
+
+    A write of an earlier run has none.
+    """
     failed = [check for check in verdict.checks if check.result == "failed" and check_name in (None, check.name)]
     times = [_time_of(finding) for check in failed for finding in check.findings]
-    return sorted(time_s for time_s in times if time_s is not None)
+    return sorted(time_s for time_s in times if time_s is not None and time_s >= 0)
 
 
 def _time_of(finding: Finding) -> float | None:
@@ -44,5 +47,6 @@ def times_of(check_name: str, findings: Iterable[Finding]) -> list[tuple[float, 
 
 def tally(times_s: Iterable[float | None]) -> list[tuple[float, int]]:
     """How many of the times fall into each tenth of a second, in order."""
-    counts = Counter(round(time_s, 1) for time_s in times_s if time_s is not None)
+    # A write of an earlier run stands at the beginning.
+    counts = Counter(round(max(0.0, time_s), 1) for time_s in times_s if time_s is not None)
     return sorted(counts.items())

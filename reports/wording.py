@@ -15,7 +15,7 @@ from reports.checkers.registry import checks
 from reports.drill.expectations import PREFIX as RESPONSE
 from reports.drill.secrecy import is_drill
 from reports.drill.steps import MITIGATED, STEPS, impact, losses
-from reports.expectations import STEADY_STATE
+from reports.expectations import FAILOVER, STEADY_STATE
 from reports.phrases import (
     SPAN_MIN_S,
     agreeing,
@@ -269,7 +269,7 @@ def broken(verdict: Verdict) -> dict[str, str]:
     for promise in verdict.expect:
         if promise.result != "failed":
             continue
-        if promise.name.startswith((RESPONSE, healing.PREFIX)):
+        if promise.name.startswith((RESPONSE, healing.PREFIX, FAILOVER)):
             clauses[promise.name] = promise.why
         elif _only_alarms_failed(verdict):
             clauses[promise.name] = _alarm(promise)

@@ -1,4 +1,4 @@
-"""Audits and a search, beside an earlier commit's: ``python -m benchmarks.subjects.audit [--peer COMMIT] [CASE...]``.
+"""Audits, beside an earlier commit's: ``python -m benchmarks.subjects.audit [--peer COMMIT] [CASE...]``.
 
 Without a registry, first export the variables that ``python -m tests.e2e.audit.images`` prints.
 """
@@ -69,17 +69,9 @@ def until_the_first_experiment(code: Path) -> tuple[float, str]:
     sys.exit("the audit has ended before its first experiment")
 
 
-def shrinking(code: Path) -> tuple[float, str]:
-    words = ["explore", "--targets=targets.yaml", "--seed=1", "--repeat=0"]
-    _, record = _result(code, ROOT / "tests/e2e/search/postgresql", words, SYNCHRONOUS_COMMIT="off")
-    violation = record["violation"]
-    return violation["shrinking_s"], f"{violation['kind']}; {violation['shrinking_plays']} plays"
-
-
 CASES: dict[str, Measure] = {
     "one-experiment": audit_of_the_shop(LOAD[0], "--only=power-off:db:writes"),
     "four-volumes": until_the_first_experiment,
-    "shrinking": shrinking,
     "repaired": audit_of_the_shop("compose.yaml", "repaired.yaml", *LOAD),
     "flawed": audit_of_the_shop(*LOAD),
 }

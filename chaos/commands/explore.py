@@ -14,7 +14,7 @@ from chaos.commands.operating.cpu_weight import CpuWeight
 from chaos.commands.operating.environment import TargetsOption, ValuesOption
 
 app = typer.Typer(add_completion=False)
-SEARCH, REPEATS = "10m", 10
+SEARCH, SHRINKING, REPEATS = "10m", "10m", 10
 OWN_SYSTEM = "For a system of your own, name its Compose file, or add --targets FILE."
 
 
@@ -30,7 +30,16 @@ def _not_for_the_simulator(seed: int | None) -> InputError:
 
 
 Repeats = Annotated[
-    int | None, typer.Option("--repeat", min=0, max=1000, help=f"Plays of the shrunk playbook; by default, {REPEATS}.")
+    int | None,
+    typer.Option(
+        "--repeat",
+        min=0,
+        max=1000,
+        help=f"Plays of the shrunk playbook, and without its faults; by default, {REPEATS}.",
+    ),
+]
+ShrinkFor = Annotated[
+    str | None, typer.Option("--shrink-for", help=f"How long to shrink a violation; by default, {SHRINKING}.")
 ]
 
 
@@ -44,6 +53,7 @@ def explore(
         str | None, typer.Option("--for", help=f"How long to begin new schedules; by default, {SEARCH}.")
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Of the first schedule; by default, a random one.")] = None,
+    shrink_for: ShrinkFor = None,
     repeats: Repeats = None,
     resume: Annotated[Path | None, typer.Option(metavar="DIRECTORY", help="Go on with an earlier search.")] = None,
     in_place: Annotated[
@@ -89,7 +99,7 @@ def explore(
         seeds, start, mutants, soak, plant, wanted or [], plants, shrink, replay, out, jobs, keep_going, as_json
     )
     if not (files or targets):
-        of_a_search = (length, seed, repeats, resume, in_place or None, reset or None, values, journeys)
+        of_a_search = (length, shrink_for, seed, repeats, resume, in_place or None, reset or None, values, journeys)
         if any(option is not None for option in (*of_a_search, profiles, skipped, allowed)):
             raise _not_for_the_simulator(seed)
         raise typer.Exit(deployer(OWN_SYSTEM).explore(simulated))
@@ -97,21 +107,21 @@ def explore(
         raise InputError("an option for the simulator cannot go with your own system", hint="See --help.")
     from chaos.commands.compose import exploring
 
+    seconds, shrinking_s = _seconds("--for", length or SEARCH), _seconds("--shrink-for", shrink_for or SHRINKING)
+    if not seconds:
+        raise InputError("--for must be longer than 0s")
     request = exploring.Request(
-        files or [], targets, _seconds(length or SEARCH), seed, REPEATS if repeats is None else repeats, resume,
+        files or [], targets, seconds, shrinking_s, seed, REPEATS if repeats is None else repeats, resume,
         in_place, reset, values or [], journeys or [], profiles or [], skipped or [], allowed or [], out, as_json,
         cpu_weight,
     )  # fmt: skip
     raise typer.Exit(exploring.explore(request))
 
 
-def _seconds(text: str) -> float:
+def _seconds(option: str, text: str) -> float:
     from chaos.faults.fields import duration
 
     try:
-        seconds = duration(text)
+        return duration(text)
     except ValueError as error:
-        raise InputError(f"--for: {error}") from None
-    if not seconds:
-        raise InputError("--for must be longer than 0s")
-    return seconds
+        raise InputError(f"{option}: {error}") from None

@@ -41,6 +41,7 @@ from chaos.machines.docker import engine
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
+from chaos.search.result import REPEATS_MAX
 from reports.drill.secrecy import event_for_terminal, public_event
 from reports.phrases import counted, sentence
 from reports.rundir import Verdict
@@ -76,7 +77,9 @@ SilenceOption = Annotated[
 JsonOption = Annotated[bool, typer.Option("--json", help="Print verdict.json on stdout; with --dry, the plan.")]
 RepeatOption = Annotated[
     int | None,
-    typer.Option("--repeat", min=1, max=1000, help="Play it so often, with shifted timing, and count the failures."),
+    typer.Option(
+        "--repeat", min=1, max=REPEATS_MAX, help="Play it so often, with shifted timing, and count the failures."
+    ),
 ]
 
 

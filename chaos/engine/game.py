@@ -41,7 +41,7 @@ from chaos.playbook.model import AlarmPromise
 from reports.alerts.selector import is_of_canaries
 from reports.conclude import conclude
 from reports.rundir import RunDir, Verdict, played
-from reports.rundir.history import file_sizes
+from reports.rundir.history import Acknowledgements, file_sizes, write_operations
 from reports.rundir.summary import summary_fields
 
 QUIESCE_S = 90.0
@@ -378,6 +378,9 @@ class GameDay:
         """Read every key once more, and collect the system's own evidence."""
         assert self.parts is not None
         if self.playbook.verify.logical == "all":
+            # Earlier writes must not vouch for a run whose own load has written nothing.
+            if self.options.earlier and Acknowledgements(self.run.history).count():
+                write_operations(self.run.history, self.options.earlier)
             patience_s = LAST_TRY_S if self.beyond_recovery.is_set() else SWEEP_S
             swept = self.parts.load.sweep(patience_s, self.stop.check_hurry)
             if swept["keys"] or swept["problems"]:

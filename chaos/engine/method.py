@@ -129,7 +129,8 @@ class Method:
         Raises :class:`~chaos.engine.stop.Stopped` if a stop was requested, leaving active faults to :meth:`heal_rest`.
         """
         began = self.clock.now()
-        scheduler.carry_out([self._guarded(action, began) for action in self.plan.actions])
+        work = [self._guarded(action, began) for action in self.plan.actions]
+        scheduler.carry_out(work or [self._idle(began + self.plan.method_s)])
         self.stop.check()
 
     def heal_rest(self) -> list[str]:
@@ -137,6 +138,10 @@ class Method:
         self.faults.close()
         problems = [self._heal(number) for number in reversed(list(self.active))]
         return [problem for problem in problems if problem is not None]
+
+    def _idle(self, end_s: float) -> Work:
+        """The method of a control, which has no action."""
+        yield end_s
 
     def _guarded(self, action: Planned, began: float) -> Work:
         try:
@@ -284,7 +289,12 @@ class Method:
             return
         while not has_come() and self.clock.now() < end_s:
             yield min(end_s, self.clock.now() + ALARM_POLL_S)
-        self.emit("note", text=f"'{action.name}' ends: {came if has_come() else f'{missed} in time'}")
+        is_in_time = bool(has_come())
+        text = f"'{action.name}' ends: {came if is_in_time else f'{missed} in time'}"
+        if lasts_until_new_leader(written):
+            self.emit("note", text=text, failover_of=action.name, ok=is_in_time)
+        else:
+            self.emit("note", text=text)
 
     def _is_replaced(self, targets: Sequence[str]) -> bool:
         """Whether other nodes lead all groups to which these belong."""

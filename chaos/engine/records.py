@@ -184,6 +184,8 @@ def resolved_playbook(prepared: Prepared) -> str:
     value["seed"] = prepared.seed
     value["topology"] = prepared.topology_path.stem if prepared.has_shipped_topology else TOPOLOGY
     head = f"# {prepared.path.name} as resolved: blackstart run on this file plays the same schedule again.\n"
+    if not prepared.playbook.method:
+        head = "# The control of a search: its playbook without any fault. It cannot be played by itself.\n"
     return head + str(yaml.safe_dump(written(value), sort_keys=False, allow_unicode=True))
 
 

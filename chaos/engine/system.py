@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from chaos.engine.stop import StopRequest
     from chaos.engine.view import View
     from chaos.playbook.moments import Moment
-    from reports.rundir import CheckResult, RunDir
+    from reports.rundir import CheckResult, Operation, RunDir
     from reports.rundir.records import Promises
 
 Ask = Callable[[str, float], str | None]
@@ -60,6 +60,8 @@ class RunOptions:
     accepted: Sequence[str] = ()
     """The labels of the claims that may stay untested."""
     drill: DrillOptions = field(default_factory=DrillOptions)
+    earlier: Sequence[Operation] = ()
+    """Operations of earlier runs on the same system, whose items are to be read again at the end."""
 
 
 def is_refusal(answer: str) -> bool:

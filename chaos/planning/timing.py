@@ -1,4 +1,4 @@
-"""Shifts the times of a plan, so that a repeated play meets the system in another state. Pure."""
+"""Varies a plan for a further play: with shifted times, or as a control without its faults. Pure."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from dataclasses import replace
 from random import Random
 
 from chaos.planning.prepare import Prepared
+from chaos.playbook.model import Expect
 
 DELAY_MAX_S = 2.0
 """Longer than most heartbeats and flush intervals."""
@@ -27,3 +28,10 @@ def shifted(prepared: Prepared, rng: Random) -> Prepared:
         method[action.number] = method[action.number].model_copy(update={"at": start_s})
     plan = prepared.plan._replace(actions=tuple(actions), method_s=round(prepared.plan.method_s + delay_s, 3))
     return replace(prepared, playbook=prepared.playbook.model_copy(update={"method": method}), plan=plan)
+
+
+def without_faults(prepared: Prepared, seconds: float) -> Prepared:
+    """The plan with the same load and checks, whose method does nothing for so long."""
+    changes = {"title": "A control without any fault", "method": [], "expect": Expect()}
+    plan = prepared.plan._replace(actions=(), method_s=round(seconds, 3))
+    return replace(prepared, playbook=prepared.playbook.model_copy(update=changes), plan=plan)

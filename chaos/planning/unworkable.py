@@ -15,7 +15,7 @@ from canaries.dynamodb.plan import STEPS
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from chaos.actions import system_actions
 from chaos.planning.plan import RunPlan, patience_of
-from chaos.playbook.actions import moment_of
+from chaos.playbook.actions import lasts_until_new_leader, moment_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
 from loadgen.profiles import profile_named
@@ -41,8 +41,10 @@ def unworkable(playbook: Playbook, plan: RunPlan, alarms: Sequence[str], *, chec
         yield f"nothing measures expect.recovery.writes: the load profile {playbook.load.profile} does not write"
     if expect.recovery.writes is not None and playbook.load.rate == 0:
         yield "nothing measures expect.recovery.writes: it needs the open loop, and load.rate is 0"
+    if expect.failover and not any(map(lasts_until_new_leader, playbook.method)):
+        yield "nothing measures expect.failover: no fault has 'until: new-leader'"
     # A resolved playbook has every default written out, which is no request to measure it.
-    is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response", "healing"}
+    is_resolved = expect.model_fields_set >= Expect.model_fields.keys() - {"response", "healing", "failover"}
     if "data" in expect.model_fields_set and not is_resolved and not checks_durability:
         yield (
             "nothing measures expect.data.lost: it needs 'verify.logical: all', one region and the open loop, and with "

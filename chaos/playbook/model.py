@@ -236,6 +236,9 @@ class Expect(Strict):
     throttled: list[ThrottlePromise] = Field(default=[])
     response: ResponsePromises | None = None
     healing: HealingPromises | None = None
+    failover: Literal[True] | None = Field(
+        default=None, description="that each fault with 'until: new-leader' ends with a new leader, within its 'for'"
+    )
 
 
 class Rollbacks(Strict):

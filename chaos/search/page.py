@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from chaos.search.record import Record
 from chaos.search.result import Coverage, Violation
-from reports.phrases import capitalised, counted, listed, span
+from reports.phrases import capitalised, counted, listed, sentence, span
 from reports.render.checks import claims_section
 from reports.render.headline import fitting, headline
 from reports.render.layout import Fact, Link, Opening, Section, Statement, Story, html, list_section, report
@@ -23,17 +23,21 @@ PAGE = "report.html"
 def publish(record: Record, directory: Path) -> None:
     violation, run = record.violation, None
     if violation is not None:
-        run = stored_run(directory / Path(violation.run).name)  # by its name, since the directory may have moved
+        shown = violation.run if violation.cause == "faults" else violation.run_without_faults or violation.run
+        run = stored_run(directory / Path(shown).name)  # by its name, since the directory may have moved
     facts = [*_setting(record, run), *reservations(record.claims)]
     opening = Opening("search", directory.name, record.verdict, _headline(record, run), facts, _story(run))
     (directory / PAGE).write_text(report(opening, list(_sections(record))), encoding="utf-8")
 
 
 def _headline(record: Record, run: ReportedRun | None) -> str:
+    violation = record.violation
+    if violation is not None and violation.cause != "faults":  # a run's own headline would name its faults
+        return fitting(f"{violation.why}; {violation.cause_in_words()}", violation.why)
     if run is not None:
         return headline(run.verdict, run.plan, run.violation)
-    if record.violation is not None:
-        return fitting(record.violation.why)
+    if violation is not None:
+        return fitting(violation.why)
     coverage = record.coverage
     played = f"{counted(coverage.fault_count, 'fault')} in {counted(coverage.schedules, 'schedule')}"
     if record.verdict == "passed":
@@ -51,20 +55,18 @@ def _setting(record: Record, run: ReportedRun | None) -> Iterator[Fact]:
     yield Fact("Ran on", [Statement(f"{system} · {schedules} · seed {record.seed}")])
     if record.violation is not None:
         yield Fact("Shrunk", [Statement(_shrinking(record.violation))])
+        yield Fact("Cause", [Statement(sentence(finding)) for finding in record.violation.findings()])
 
 
 def _shrinking(violation: Violation) -> str:
     first, last = counted(violation.first_faults, "fault"), len(violation.faults)
-    if why := violation.why_it_stays():
-        return f"No: {why}."
-    if not violation.is_finished:
+    if violation.recurs is False or not violation.shrinking_plays:
+        return f"No: the playbook is the whole schedule of {first}."
+    if not (violation.is_chosen or violation.is_finished):
         return f"Not to the end: the schedule that failed had {first}, and the playbook has {last}."
-    text = f"From a schedule of {first} to {last}, drawn below."
-    if last == violation.first_faults:
-        text = f"The playbook keeps the schedule's {first}, drawn below."
-    if violation.played:
-        text += f" That playbook fails in {violation.failed} of {counted(violation.played, 'play')}."
-    return text
+    if last < violation.first_faults:
+        return f"From a schedule of {first} to {last}."
+    return f"The schedule that failed had {first}, and the most reliable playbook has {last}."
 
 
 def _story(run: ReportedRun | None) -> Story:

@@ -1,73 +1,50 @@
 """Shrinks a schedule that breaks a real system: fewer faults, fewer nodes, less time.
 
 A play takes half a minute, so the evidence of the failed one decides what is tried first. A candidate may fail by luck:
-the steps that only tidy up must fail twice, and the larger schedules are kept for the case that the smallest is rare.
+the steps that only tidy up must fail twice, and every failure on the way stays a candidate for the saved playbook.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from random import Random
-from typing import NamedTuple, Protocol
 
 from blackstart.nodes import GroupView
-from chaos.planning.prepare import Prepared
-from chaos.planning.random_faults import Drawer, Drawn, FaultSpace
 from chaos.playbook import TargetSpec
 from chaos.playbook.actions import lasts_until_new_leader
-from chaos.search.schedules import Schedule, Strike, schedule_of, without_idle_time
+from chaos.search.schedules import Schedule, Strike, without_idle_time
 from chaos.search.shrinker import Shrinker
-from reports.rundir import FaultRecord, Verdict
+from chaos.search.strengthening import LONGER_S, Limits
+from chaos.search.trials import Failure, Trials
+from reports.rundir import FaultRecord
 from reports.violations import violation_times
 
-REPLAYS = 2
+REPLAYS = 5
+"""Of the whole schedule. One that fails every second time passes them all in 3 searches of 100."""
 SINGLES_MAX = 3
-SHORTEST_S, LONGER_S, SUBSTITUTE_S = 2.0, 3.0, 6.0
-FALLBACKS_MAX = 2
-
-
-class Failure(NamedTuple):
-    """A schedule of faults, with a play in which it has shown the violation that a search is shrinking."""
-
-    schedule: Schedule
-    verdict: Verdict
-    run: str
-
-
-class Trials(Protocol):
-    """The interface through which the shrinker plays smaller schedules, to see whether one violation recurs."""
-
-    def attempt(self, schedule: Schedule, *, is_replay: bool = False) -> Failure | None:
-        """None unless the same kind of violation recurs. Only a replay is played again after it has passed."""
-
-    def can_afford(self, plays: int) -> bool: ...
-
-    def adopt(self, failure: Failure) -> None:
-        """It is smaller than the last."""
+SHORTEST_S = 2.0
+TIME_SHARE = 0.5
+"""The rest of the time is for finding out which candidate is reliable."""
 
 
 class PlaybookShrinker(Shrinker[Schedule, Strike]):
-    """Shrinks a failing schedule while it shows the same kind of violation.
-
-    ``substitutes`` are tried if no fault of the schedule is enough.
-    """
+    """Shrinks a failing schedule while it shows the same kind of violation."""
 
     confirmations = 2
 
-    def __init__(
-        self, first: Failure, kind: str, groups: Sequence[GroupView], trials: Trials, substitutes: Sequence[Strike] = ()
-    ) -> None:
-        self.failures = [_as_played(first)]
-        """Ever smaller."""
-        super().__init__(self.failures[0].schedule)
-        self._suspects = suspects(self.failures[0], kind)
-        self._groups = groups
+    def __init__(self, first: Failure, trials: Trials, limits: Limits) -> None:
+        self.failures = [as_played(first)]
+        """In the order in which they were adopted."""
+        self.smallest = self.failures[0]
+        """Its schedule may have failed only when it was repeated within one play."""
+        super().__init__(self.smallest.schedule)
+        self._suspects = suspects(self.smallest, trials.violation.kind)
         self._trials = trials
-        self._substitutes = substitutes
-        self._latest: Failure | None = None
+        self._limits = limits
+        self._substitutes = limits.substitutes(first.schedule)
+        self._needs_repetition = False
 
     def can_afford(self, plays: int) -> bool:
-        return self._trials.can_afford(plays)
+        return self._trials.has_time(TIME_SHARE)
 
     def actions(self) -> Schedule:
         return self.best
@@ -76,42 +53,53 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
         return without_idle_time(actions) or None
 
     def simpler_actions(self, action: Strike) -> Iterator[Strike]:
-        return _simplifications(action, self._groups)
+        return _simplifications(action, self._limits.space.groups)
 
     def fails(self, case: Schedule) -> bool:
-        self._latest = self._trials.attempt(case)
-        return self._latest is not None
+        return not self._trials.has_passed(case) and self._trials.attempt(case, "shrinking") is not None
 
     def adopt(self, case: Schedule) -> None:
-        assert self._latest is not None
-        self.failures.append(_as_played(self._latest))
-        self.best = self.failures[-1].schedule
-        self._trials.adopt(self.failures[-1])
+        self.smallest = as_played(self._trials.latest_failure(case))
+        self.best = self.smallest.schedule
+        self.failures.append(self.smallest)
+        self._trials.replayer.adopt(self.smallest)
 
-    def recurs(self) -> bool:
-        """Whether there is anything to shrink. If the likeliest fault fails alone, that saves the replays."""
+    def recurs(self) -> bool | None:
+        """Whether there is anything to shrink; None if the time is over before that is known."""
         if len(self.best) > 1 and self._try_alone(self._suspects[0]):
             return True
-        return any(self._trials.attempt(self.best, is_replay=True) for _ in range(REPLAYS))
+        for number in range(1, REPLAYS + 1):
+            if not self._trials.has_time():
+                return None
+            if self._trials.attempt(self.best, "replaying"):
+                return True
+            if number <= min(2, len(self._suspects)) and self._try_repeated(self._suspects[:number]):
+                return True
+        return False
 
     def shrink(self) -> None:
+        if self._needs_repetition:
+            return  # a single play of a part of it would say nothing
         if len(self.best) > 1:
             self._try_the_likeliest()
         super().shrink()
 
-    def candidates(self) -> Iterator[Failure]:
-        """The smallest failure, and then what to take if that proves to be rare."""
-        smallest = self.failures[-1]
-        yield smallest
-        yield smallest._replace(schedule=list(map(_longer, smallest.schedule)))
-        larger = [failure for failure in reversed(self.failures) if len(failure.schedule) > len(smallest.schedule)]
-        yield from larger[:FALLBACKS_MAX]
+    def _try_repeated(self, causes: Schedule) -> bool:
+        """A fault that fails only if it meets the right moment gets many chances in one play."""
+        alone = [_alone(causes[0])] if len(causes) == 1 else without_idle_time(causes)
+        failure = self._trials.attempt(self._limits.repeated(alone, self.smallest.verdict), "repeating")
+        if failure is None:
+            return False
+        self.smallest = self.smallest._replace(schedule=without_idle_time(alone))
+        self._needs_repetition = True
+        self.failures.append(failure)
+        self._trials.replayer.adopt(failure)
+        return True
 
     def _try_alone(self, strike: Strike) -> bool:
-        alone = strike if strike.for_s > LONGER_S else _longer(strike)
-        if strike.action.when is not None and strike.action.when.event in ("election", "recovery"):
-            alone = alone.but(when=None)  # only another fault brings that about
-        return self.keep(self.with_actions([alone]))
+        if strike.for_s <= LONGER_S:
+            strike = self._limits.longer(strike)
+        return self.keep(self.with_actions([_alone(strike)]))
 
     def _try_the_likeliest(self) -> None:
         """The faults around the violation, alone and together, come before any other."""
@@ -127,32 +115,14 @@ class PlaybookShrinker(Shrinker[Schedule, Strike]):
                 return
 
 
-def substitutes_in(prepared: Prepared, space: FaultSpace) -> list[Strike]:
-    """One fault of each survivable kind that a schedule lacks, at its likeliest target. Several faults may have done by
-    luck, and for a moment, what one of another kind does every time. The same holds for power cuts in turn, and one of
-    as many nodes as may have it."""
-    nodes, playbook = prepared.plan.nodes, prepared.playbook
-    drawer = Drawer(nodes, nodes, playbook.safety.budget, space, Random(prepared.seed))
-    used = {strike.action.action for strike in schedule_of(playbook)}
-    strikes = []
-    for kind in space.survives:
-        if kind.action not in used and not kind.fault.permanent:
-            aim = max(drawer.aims(kind), key=lambda aim: aim.weight)
-        elif kind.action == "power-off" and len(nodes) > 1:
-            aim = max(drawer.aims(kind), key=lambda aim: len(aim.example))
-        else:
-            continue
-        strikes.append(Strike(Drawn(kind, aim, 0.0, SUBSTITUTE_S).as_action(1), aim.spec))
-    return strikes
+def _alone(strike: Strike) -> Strike:
+    if strike.action.when is not None and strike.action.when.event in ("election", "recovery"):
+        return strike.but(when=None)  # only another fault brings that about
+    return strike
 
 
-def _longer(strike: Strike) -> Strike:
-    """A fault that barely outlasts a timeout fails only now and then."""
-    return strike.but(for_=round(strike.for_s + LONGER_S, 1)) if strike.for_s else strike
-
-
-def _as_played(failure: Failure) -> Failure:
-    """Without the faults that were left out, unless those are all: then the system fails without any."""
+def as_played(failure: Failure) -> Failure:
+    """Without the faults that were left out, unless those are all: a playbook needs one."""
     injected = {fault.name for fault in failure.verdict.faults if fault.injected_s is not None}
     played = [strike for strike in failure.schedule if strike.action.name in injected]
     return failure._replace(schedule=played or failure.schedule[:1])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from random import Random
 from typing import NamedTuple
 
@@ -13,9 +14,20 @@ from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import Prepared
 from chaos.planning.timing import shifted
+from chaos.search.earlier_writes import sample_after
 from chaos.search.schedules import schedule_of
 from reports.run_claims import OF_THE_PLATFORM
-from reports.rundir import RunDir, Verdict
+from reports.rundir import Operation, RunDir, Verdict
+
+
+def violations_in(verdict: Verdict) -> list[str]:
+    """The ids of the refuted claims about the system, the weightiest first."""
+    refuted = [claim.id for claim in verdict.claims if claim.state == "refuted" and claim.blocks]
+    return [name for name in refuted if name not in OF_THE_PLATFORM]
+
+
+def has_injected(verdict: Verdict) -> bool:
+    return any(fault.injected_s is not None for fault in verdict.faults)
 
 
 class Play(NamedTuple):
@@ -27,9 +39,12 @@ class Play(NamedTuple):
 
     @property
     def violations(self) -> list[str]:
-        """The ids of the refuted claims about the system, the weightiest first."""
-        refuted = [claim.id for claim in self.verdict.claims if claim.state == "refuted" and claim.blocks]
-        return [name for name in refuted if name not in OF_THE_PLATFORM]
+        return violations_in(self.verdict)
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether it has come as far as its faults, as it does once its load is steady."""
+        return any(fault.effect != "planned" or fault.injected_s is not None for fault in self.verdict.faults)
 
     @property
     def has_passed(self) -> bool:
@@ -55,12 +70,23 @@ class Player:
         self._interruption: Interrupted | None = None
         self.age = 0
         """The plays since the system has started afresh."""
+        self._earlier: list[Operation] = []
+        """A sample of what those have written."""
 
     def go_on_after(self, play: Play) -> None:
         """Leave a private copy as a play has left it, if that has passed and has damaged nothing for good."""
         is_damaged = any(strike.action.fault.permanent for strike in schedule_of(play.prepared.playbook))
         if play.prepared.on_copy and play.has_passed and not is_damaged:
             self._is_used = False
+            self._earlier = sample_after(play.run, play.verdict, self._earlier, Random(play.prepared.seed))
+
+    def take_back(self, play: Play) -> None:
+        """Before a play that never began is played again.
+
+        A copy that earlier faults have left unsteady must not get away with it, so only an unused one starts afresh.
+        """
+        if play.prepared.on_copy and self.age > 1:
+            self._is_used, self.age = False, self.age - 1
 
     def prepare(self, playbook: str, seed: int | None) -> Prepared:
         """Plan the next play. It holds only until the one after it is planned."""
@@ -68,7 +94,7 @@ class Player:
             raise self._interruption
         if self._is_used:
             self.environment.start_afresh()
-            self._is_used, self.age = False, 0
+            self._is_used, self.age, self._earlier = False, 0, []
         return self.environment.prepare(playbook, seed, self.values)
 
     def play(self, prepared: Prepared) -> Play:
@@ -78,7 +104,8 @@ class Player:
         self.age += 1
         stop = StopRequest()
         with signals(stop, at_once=True):
-            game = self.environment.game_day(prepared, self._options, stop, _ignore, _ignore)
+            options = replace(self._options, earlier=self._earlier)
+            game = self.environment.game_day(prepared, options, stop, _ignore, _ignore)
             verdict = game.play()
         play = Play(prepared, game.run, verdict)
         if stop.ended == "interrupted" or stop.hurry.is_set():

@@ -4,12 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Literal
 
 import msgspec
 
 from blackstart.claims import Claim, Stop, Word, as_id, decide
 from blackstart.nodes import NodeRef
-from reports.phrases import counted, listed, span
+from chaos.search.rates import Tally, fisher_p
+from reports.phrases import counted, listed, sentence, span
+
+Cause = Literal["faults", "no-fault", "not-established"]
+PAIRS_MIN = 5
+"""With fewer plays of each sort, no result is significant."""
+REPEATS_MAX = 1000
+LEADER = "leader of "
+"""How coverage names a leader, before its role."""
 
 
 class Coverage(msgspec.Struct, kw_only=True):
@@ -52,6 +61,10 @@ class Coverage(msgspec.Struct, kw_only=True):
         for kind, counts in sorted(self.missed.items()):
             yield from ((kind, what) for what in sorted(counts) if what not in self.faults.get(kind, {}))
 
+    def spared_leaders(self) -> list[str]:
+        """The roles whose leader was drawn for faults, but struck by none."""
+        return sorted(_leaders_in(self.missed) - _leaders_in(self.faults))
+
     def add(self, other: Coverage) -> None:
         self.schedules += other.schedules
         self.left_out += other.left_out
@@ -68,6 +81,12 @@ class Coverage(msgspec.Struct, kw_only=True):
     @property
     def fault_count(self) -> int:
         return sum(sum(counts.values()) for counts in self.faults.values())
+
+
+def _leaders_in(faults: Mapping[str, Mapping[str, int]]) -> set[str]:
+    """Their roles, without a fault's variant."""
+    targets = [target for counts in faults.values() for target in counts if target.startswith(LEADER)]
+    return {target.removeprefix(LEADER).split()[0] for target in targets}
 
 
 def _add(counts: dict[str, int], more: Mapping[str, int]) -> None:
@@ -107,13 +126,26 @@ class Violation(msgspec.Struct, kw_only=True):
     first_run: str = ""
     first_faults: int = 0
     playbook: str = ""
-    """The smallest so far."""
+    """The best so far."""
     faults: list[str] = []
     run: str = ""
     """A play in which that playbook has failed."""
     played: int = 0
     failed: int = 0
     """Of the plays after the shrinking."""
+    played_without: int = 0
+    failed_without: int = 0
+    """Of the plays without any fault, which alternate with those."""
+    pairs: int = 0
+    """How many plays of each sort were fixed beforehand."""
+    pairs_played: int = 0
+    cause: Cause = "not-established"
+    run_without_faults: str = ""
+    """A play in which it has happened without any fault."""
+    repeats: int | None = None
+    """The ``run --repeat`` with which the playbook fails again; None unless a play after the shrinking has failed."""
+    is_chosen: bool = False
+    """Whether the shrinking is over."""
     is_finished: bool = False
     age: int = 0
     """How many schedules the copy had been through before the one that failed."""
@@ -124,30 +156,96 @@ class Violation(msgspec.Struct, kw_only=True):
     in_vain: list[str] = []
     """The digests of the candidates that have passed."""
 
+    @property
+    def with_faults(self) -> Tally:
+        return Tally(self.failed, self.played)
+
+    @property
+    def without_faults(self) -> Tally:
+        return Tally(self.failed_without, self.played_without)
+
+    def happened_without_faults(self, run: str) -> None:
+        """Its control may still show that the faults make it likelier."""
+        self.cause, self.run_without_faults = "no-fault", run
+
+    def reopen(self, pairs: int) -> None:
+        """Before further plays. A control that has begun keeps its size."""
+        self.is_finished = False
+        if not self.pairs_played:
+            # An earlier release may have counted plays, but it chose its playbook by them.
+            self.pairs, self.played, self.failed = pairs, 0, 0
+
+    def is_due(self, pairs: int) -> bool:
+        """Whether there is more to find out, also about one that was finished without a control."""
+        lacks_control = pairs > 0 and not self.pairs and self.recurs is not False
+        return lacks_control or not self.is_finished
+
     def why_it_stays(self) -> str:
         """Empty unless it has not recurred."""
         if self.recurs is not False:
             return ""
+        if self.played:
+            return f"it has not recurred in the last {counted(self.played, 'play')}, so it is rare"
         if not self.age:
             return "it has not recurred, so it is rare"
         aged = f"it showed on a copy that had been through {counted(self.age, 'schedule')}"
         return f"{aged}, and not on a fresh one, so it is rare or needs that age"
 
+    def cause_in_words(self) -> str:
+        if self.cause == "faults":
+            return "its fault is the cause" if len(self.faults) == 1 else "its faults are the cause"
+        return "this happens without any fault" if self.cause == "no-fault" else "the cause is not established"
+
+    def evidence_in_words(self) -> str:
+        """The counts of the control, or what is missing for one."""
+        if not self.pairs_played:
+            return "no play with its faults has been compared with one without"
+        rate = f"it fails in {self.failed} of {counted(self.played, 'play')}"
+        counts = f"{rate}, and in {self.failed_without} of {self.played_without} without any fault"
+        if self.pairs_played < self.pairs:
+            return f"{counts}, of {self.pairs} each that were planned"
+        if self.pairs < PAIRS_MIN:
+            return f"{counts}; a cause takes a new search with --repeat {PAIRS_MIN} or more"
+        return f"{counts} (p = {fisher_p(self.with_faults, self.without_faults):.2g})"
+
+    def usage_in_words(self) -> str:
+        """Empty without a rate."""
+        if self.repeats is None:
+            return ""
+        if self.repeats > REPEATS_MAX:
+            return f"it is too rare for a test: one failure would be likely only in {self.repeats:,} plays"
+        return f"play it with --repeat {self.repeats}: while the bug is there, one of them fails 19 times in 20"
+
+    def findings(self) -> list[str]:
+        """What is known of its cause and its rate, as clauses."""
+        if why := self.why_it_stays():
+            return [f"{self.cause_in_words()}: {why}"]
+        return list(filter(None, [f"{self.cause_in_words()}: {self.evidence_in_words()}", self.usage_in_words()]))
+
+    def description(self) -> str:
+        """That of its playbook."""
+        return " ".join(map(sentence, [self.why, *self.findings()]))
+
     def lines(self, command: str, why_not_shrunk: str = "") -> Iterator[str]:
         """What people read about it. ``command`` plays it again."""
-        if why_not_shrunk := why_not_shrunk or self.why_it_stays():
+        faults = counted(len(self.faults), "fault")
+        if why_not_shrunk:
             yield f"not shrunk: {why_not_shrunk}. The schedule:"
-        elif self.playbook and not self.is_finished:
-            yield f"shrinking was interrupted; the smallest playbook so far has {counted(len(self.faults), 'fault')}:"
-        elif self.first_faults == len(self.faults):
-            yield f"the smallest playbook has {counted(len(self.faults), 'fault')}:"
+        elif self.recurs is False or (self.is_finished and not self.shrinking_plays):
+            yield f"the saved playbook has {len(self.faults)} of the schedule's {counted(self.first_faults, 'fault')}:"
+        elif not (self.is_chosen or self.is_finished):
+            yield f"shrinking was interrupted; the best playbook so far has {faults}:"
+        elif self.first_faults > len(self.faults):
+            yield f"shrunk from {self.first_faults} to {faults}:"
         else:
-            yield f"shrunk from {self.first_faults} to {counted(len(self.faults), 'fault')}:"
+            yield f"the saved playbook has {faults}:"
         yield from (f"  {fault}" for fault in self.faults)
-        if self.played:
-            yield f"it fails in {self.failed} of {counted(self.played, 'play')}"
+        yield from self.findings()
         yield f"play it again: {command}"
-        yield f"report: {self.run}/report.html"
+        if self.run_without_faults:
+            yield f"report without any fault: {self.run_without_faults}/report.html"
+        if self.run != self.run_without_faults:
+            yield f"report: {self.run}/report.html"
 
 
 class Result(msgspec.Struct, kw_only=True):
@@ -158,6 +256,8 @@ class Result(msgspec.Struct, kw_only=True):
     seconds: float = 0.0
     coverage: Coverage = msgspec.field(default_factory=Coverage)
     inconclusive: list[Inconclusive] = []
+    false_starts: list[Inconclusive] = []
+    """The plays that never came to their faults, and were played again."""
     violation: Violation | None = None
     others: list[Violation] = []
     """Those that ``violation`` has taken the place of, or that its shrinking came across. They may be other bugs."""
@@ -193,6 +293,13 @@ class Result(msgspec.Struct, kw_only=True):
         for kind, what in coverage.never_played():
             if kind in coverage.faults:
                 yield Claim(as_id(f"fault:{kind} of {what}"), "untested", "it was always left out", excluded=True)
+        for role in coverage.spared_leaders():
+            why = f"every fault on the leader of {role} was left out"
+            yield Claim(as_id(f"leader:{role}"), "untested", why, stopped=is_stopped)
+        for role, seconds in self.failovers_s.items():
+            if seconds is None:
+                why = f"no other node of {role} was seen to lead; explore.longest, if set, must outlast a failover"
+                yield Claim(as_id(f"failover:{role}"), "untested", why)
 
     def lines(self) -> Iterator[str]:
         """The verdict's sentence, and what was covered."""
@@ -217,8 +324,10 @@ class Result(msgspec.Struct, kw_only=True):
             yield f"failover of {role}: {'none' if seconds is None else f'{seconds:g} s'}"
         if self.undrawn and self.violation is None:
             yield f"never drawn: {'; '.join(self.undrawn)}"
+        for play in self.false_starts:
+            yield f"never began, and was played again: {play.run}: {play.why}"
         for other in self.others:
-            yield f"also, perhaps by another bug: {other.why} ({other.playbook})"
+            yield f"also, perhaps by another bug: {other.why}; {other.cause_in_words()} ({other.playbook})"
 
 
 def _tally(counts: Mapping[str, int]) -> str:

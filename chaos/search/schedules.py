@@ -20,6 +20,8 @@ BURSTS, BURST_S, LONGEST_S = 2, 12.0, 8.0
 """Random faults overlap, so they come in bursts."""
 REST_S = 4.0
 """Without a fault, for the clients to get answers."""
+FAILOVER_MAX_S = 120.0
+"""A role that has no new leader after so long has broken its promise."""
 SETTLE_S = 20.0
 """The load's users all connect at its start, which may keep it from being steady at first."""
 IDLE_S = 3.0
@@ -61,6 +63,11 @@ Schedule = Sequence[Strike]
 
 
 def in_words(schedule: Schedule) -> str:
+    """A fault that is repeated, each time a little longer or not, is named once."""
+    first, *others = schedule
+    aims = {(strike.action.action, variant_of(strike.action), strike.targets.model_dump_json()) for strike in schedule}
+    if len(others) > 1 and len(aims) == 1:
+        return f"{first.in_words()}, {len(schedule)} times"
     return "; ".join(strike.in_words() for strike in schedule)
 
 
@@ -140,10 +147,19 @@ class Playbooks:
 
     def of(self, schedule: Schedule, title: str, **fields: Any) -> str:
         targets = {strike.action.targets: _fields_of(strike.targets) for strike in schedule}
+        if any(lasts_until_new_leader(strike.action) and strike.for_s >= FAILOVER_MAX_S for strike in schedule):
+            fields["expect"] = {"failover": True}
         return self._text(title, targets, [_fields_of(strike.action) for strike in schedule], **fields)
 
     def _text(self, title: str, targets: Document, method: list[Document], **fields: Any) -> str:
-        document = {"title": title[:120], **self._frame, **fields, "targets": targets, "method": method}
+        document = {
+            "title": title[:120],
+            "description": None,
+            **self._frame,
+            **fields,
+            "targets": targets,
+            "method": method,
+        }
         return str(yaml.safe_dump(written(document), sort_keys=False, default_flow_style=None, width=120))
 
 

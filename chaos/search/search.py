@@ -8,7 +8,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from pathlib import Path
-from random import Random
 
 from blackstart.errors import Deviation
 from chaos.planning.prepare import ExternalTarget
@@ -17,7 +16,8 @@ from chaos.search.player import Play, Player
 from chaos.search.record import Record, coverage_of, failover_of
 from chaos.search.result import Inconclusive
 from chaos.search.schedules import Playbooks, Schedule, in_words, schedule_of
-from chaos.search.tour import Tour, near, outlasting_s
+from chaos.search.strengthening import Limits
+from chaos.search.tour import Tour, outlasting_s
 from chaos.search.violations import Investigation
 from reports.phrases import listed, span
 
@@ -45,21 +45,25 @@ class Search:
         self._spent_s = 0.0
         self._inconclusive = 0
 
-    def run(self, seconds: float, repeats: int) -> None:
-        """Begin new schedules for so long. Raises :class:`Interrupted`, :class:`Deviation` or :class:`InputError`."""
-        self._seconds, tour = seconds, self._planned_tour()
+    def run(self, seconds: float, shrinking_s: float, pairs: int) -> None:
+        """Begin new schedules for so long. A violation gets ``shrinking_s``, and a control of so many ``pairs``.
+
+        Raises :class:`Interrupted`, :class:`Deviation` or :class:`InputError`.
+        """
+        self._seconds, limits = seconds, self._checked_limits()
+        tour = Tour(limits.nodes, limits.budget, limits.space, self._record.seed)
         while True:
             violation = self._record.violation
             if violation is not None and not self._player.environment.starts_afresh:
                 return
-            if violation is not None and not violation.is_finished:
-                self._investigation.shrink(repeats)
+            if violation is not None and violation.is_due(pairs):
+                self._investigation.finish(limits, shrinking_s, pairs)
             is_found = violation is not None and violation.recurs is not False
             if is_found or self._spent_s >= seconds:
                 return
-            self._play_next(tour)
+            self._play_next(tour, limits)
 
-    def _planned_tour(self) -> Tour:
+    def _checked_limits(self) -> Limits:
         # The errors of random faults speak of explore.survives, not of target sets.
         prepared = self._player.prepare(self._random(), self._record.seed)
         assert isinstance(prepared.subject, ExternalTarget)
@@ -68,7 +72,7 @@ class Search:
             self._player.prepare(check, 0)
             Path(check).unlink()
         budget, space = prepared.playbook.safety.budget, prepared.subject.fault_space
-        return Tour(prepared.plan.nodes, budget, space, self._record.seed)
+        return Limits(prepared.plan.nodes, budget, space, self._playbooks.longest_s)
 
     def _write(self, name: str, text: str) -> str:
         (self._directory / name).write_text(text, encoding="utf-8")
@@ -81,13 +85,16 @@ class Search:
     def _written(self, schedule: Schedule, title: str) -> str:
         return self._write("schedule.yaml", self._playbooks.of(schedule, title))
 
-    def _play_next(self, tour: Tour) -> None:
+    def _play_next(self, tour: Tour, limits: Limits) -> None:
         record, longest_s = self._record, self._playbooks.longest_s
-        unmeasured = {role: cut for role, cut in tour.failovers().items() if role not in record.failovers_s}
+        failovers = tour.failovers(longest_s)
+        unmeasured = {role: cut for role, cut in failovers.items() if role not in record.failovers_s}
         if record.violation is not None and record.drawn % 2:  # it is rare, and so gets every second schedule
-            causes = suspects(self._investigation.saved(), record.violation.kind)
-            play = self._play(self._written(near(causes, Random(record.seed + record.drawn)), "Near a violation"))
-        elif unmeasured and not longest_s:
+            rare = self._investigation.saved()
+            causes = suspects(rare, record.violation.kind)[:2]
+            nearby = limits.repeated(causes, rare.verdict, record.seed + record.drawn)
+            play = self._play(self._written(nearby, "Near a violation"))
+        elif unmeasured:
             role = next(iter(unmeasured))
             play = self._play(self._written(unmeasured[role], f"A failover of {role}"))
             if self._has_proved_something:
@@ -115,6 +122,18 @@ class Search:
         return not self._inconclusive
 
     def _play(self, playbook: str) -> Play:
+        record = self._record
+        play = self._play_once(playbook)
+        if not (play.has_begun or play.violations):
+            record.false_starts.append(Inconclusive(run=str(play.run.path), why=_why_invalid(play)))
+            self._say(f"  it never began: {_why_invalid(play)}")
+            self._player.take_back(play)
+            play = self._play_once(playbook)
+        record.drawn += 1
+        self._inconclusive = 0 if self._take(play) else self._inconclusive + 1
+        return play
+
+    def _play_once(self, playbook: str) -> Play:
         record, began_s = self._record, time.monotonic()
         prepared = self._player.prepare(playbook, record.seed + record.drawn)
         progress = f"[{span(self._spent_s)} of {span(self._seconds)}] schedule {record.drawn + 1}"
@@ -122,9 +141,7 @@ class Search:
         play = self._player.play(prepared)
         took_s = time.monotonic() - began_s
         self._spent_s += took_s
-        record.drawn += 1
         record.seconds = round(record.seconds + took_s, 1)
-        self._inconclusive = 0 if self._take(play) else self._inconclusive + 1
         return play
 
     def _take(self, play: Play) -> bool:
@@ -132,11 +149,10 @@ class Search:
         verdict, coverage = play.verdict, coverage_of(play)
         if play.violations:
             self._record.coverage.add(coverage)
-            self._say(f"  FAILED: {verdict.why[0]}")
             self._investigation.begin(play)
             return True
         if not (play.has_passed and coverage.acknowledged_writes + coverage.answered_reads):
-            why = "no operation succeeded" if play.has_passed else verdict.why[min(1, len(verdict.why) - 1)]
+            why = "no operation succeeded" if play.has_passed else _why_invalid(play)
             self._record.inconclusive.append(Inconclusive(run=str(play.run.path), why=why))
             self._say(f"  {'invalid' if play.has_passed else verdict.verdict}: {why}")
             return False
@@ -146,3 +162,9 @@ class Search:
             self._say(f"  left out: {kind} of {listed(list(counts))}")
         self._player.go_on_after(play)
         return True
+
+
+def _why_invalid(play: Play) -> str:
+    """The first reason after the headline."""
+    headline, *reasons = play.verdict.why
+    return next(iter(reasons), headline)

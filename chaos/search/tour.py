@@ -11,16 +11,16 @@ from random import Random
 from typing import NamedTuple
 
 from blackstart.errors import InputError
-from blackstart.nodes import NodeRef
+from blackstart.nodes import NodeRef, select
 from chaos.planning.random_faults import Aim, Drawer, Drawn, FaultSpace
 from chaos.playbook.actions import NEW_LEADER
 from chaos.playbook.model import Budget, parse_mode
 from chaos.playbook.survivable import Survivable
 from chaos.search.record import aim_in_words
-from chaos.search.schedules import REST_S, Schedule, Strike, without_idle_time
+from chaos.search.schedules import FAILOVER_MAX_S, REST_S, Schedule, Strike
 
 METHOD_S, FAULT_S, START_S = 40.0, 5.0, 2.0
-FAILOVER_MAX_S, FAILOVER_MARGIN = 120.0, 1.25
+FAILOVER_MARGIN = 1.25
 DEPOSING = ("partition", "pause", "crash", "power-off")
 """The faults with which a failover can be measured. A leader that is only cut off may go on taking writes."""
 TELLING = 3
@@ -65,16 +65,26 @@ class Tour:
     def in_words(self, pair: Pair) -> str:
         return f"{pair.kind.action} of {aim_in_words(pair.as_strike(1, 0.0, FAULT_S), self._nodes)}"
 
-    def failovers(self) -> dict[str, Schedule]:
+    def failovers(self, longest_s: float | None = None) -> dict[str, Schedule]:
         """By role, the schedule that measures its failover."""
-        pairs = [
-            pair for pair in self.pairs if pair.kind.action in DEPOSING and pair.deposes and len(pair.aim.voters) > 1
-        ]
+        pairs = [pair for pair in self.pairs if self._forces_an_election(pair)]
         pairs.sort(key=lambda pair: (DEPOSING.index(pair.kind.action), len(pair.kind.with_)))
         schedules: dict[str, Schedule] = {}
         for pair in pairs:
-            schedules.setdefault(pair.deposes, [pair.as_strike(1, 0.0, FAILOVER_MAX_S).but(until=NEW_LEADER)])
+            strike = pair.as_strike(1, 0.0, longest_s or FAILOVER_MAX_S)
+            schedules.setdefault(pair.deposes, [strike.but(until=NEW_LEADER)])
         return schedules
+
+    def _forces_an_election(self, pair: Pair) -> bool:
+        """A leader that still reaches a peer, in either direction or on an old connection, may rightly stay."""
+        if pair.kind.action not in DEPOSING or not pair.deposes or len(pair.aim.voters) < 2:
+            return False
+        if pair.kind.action != "partition":
+            return True
+        cut = pair.kind.fault.options
+        other_side = select(cut.from_ or ["all"], self._nodes)
+        is_total = cut.cut in ("isolate", "isolate-each") and cut.direction == "both" and cut.how != "new"
+        return is_total and all(voter in other_side for voter in pair.aim.voters)
 
     def schedule(self, first: int, failovers_s: Mapping[str, float | None], longest_s: float | None) -> Schedule:
         """As many pairs as fit, from that with the index ``first`` on. ``longest_s`` takes the place of failovers."""
@@ -131,19 +141,3 @@ def _variants_of(kind: Survivable) -> Iterator[Survivable]:
 def outlasting_s(failover_s: float | None) -> float:
     """The length of a fault that lets a new leader work for a while."""
     return FAULT_S if failover_s is None else round(max(FAULT_S, FAILOVER_MARGIN * failover_s + START_S), 1)
-
-
-def near(suspects: Schedule, rng: Random) -> Schedule:
-    """The two likeliest causes of a rare violation, over and over, each time a little longer or not."""
-    strikes: list[Strike] = []
-    causes, at_s = without_idle_time(suspects[:2]), 0.0
-    if any(cause.action.fault.harm() == "lost" for cause in causes):
-        return causes  # a second loss could reach a majority
-    while at_s < METHOD_S:
-        for cause in causes:
-            strike = cause.but(name=f"{cause.action.action} {len(strikes) + 1}", at=round(at_s + cause.action.at, 1))
-            if cause.for_s:
-                strike = strike.but(for_=round(cause.for_s + rng.uniform(0.0, START_S), 1))
-            strikes.append(strike)
-        at_s = max(strike.action.at + strike.for_s for strike in strikes) + REST_S + START_S
-    return strikes

@@ -1,33 +1,34 @@
-"""What a search does with a violation: tries it on a fresh copy, shrinks it, and measures how often it recurs."""
+"""The files and the plays of a search's violation: its playbooks, its runs, and the fresh copies that replay it."""
 
 from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
+from random import Random
 
 import msgspec
 
-from blackstart.errors import Deviation, InputError
-from chaos.planning.prepare import ExternalTarget
+from blackstart.errors import InputError
+from chaos.planning.prepare import Prepared
+from chaos.planning.timing import shifted, without_faults
 from chaos.playbook import load
-from chaos.search.playbook_shrinker import Failure, PlaybookShrinker, substitutes_in
-from chaos.search.player import Play, Player
+from chaos.search.inquiry import inquire
+from chaos.search.player import Play, Player, has_injected
 from chaos.search.record import Record
 from chaos.search.result import Violation
-from chaos.search.schedules import Playbooks, Schedule, in_words, schedule_of
-from reports.phrases import capitalised, counted, span
-from reports.rundir import RunDir, Verdict
+from chaos.search.schedules import Playbooks, Schedule, schedule_of
+from chaos.search.strengthening import Limits
+from chaos.search.trials import Failure, Trial, Trials
+from reports.phrases import counted
+from reports.rundir import RunDir, Verdict, read_events
 
-SMALLEST = "smallest.yaml"
-PLAYS_MAX, SHRINKING_S = 30, 600.0
-TRIES = 2
-"""Of a candidate whose play proves nothing."""
+SMALLEST, FIRST = "smallest.yaml", "first.yaml"
 
 
 class Investigation:
-    """Replays, shrinks and repeats the violation of a search's record.
+    """Looks into the violation of a search's record, as the :class:`~chaos.search.trials.Replayer` of its system.
 
     All that it learns goes into the record, so that it can go on after an interruption.
     """
@@ -40,6 +41,7 @@ class Investigation:
         self._record = record
         self._directory = directory
         self._say = say
+        self._digests: dict[str, str] = {}
 
     @property
     def _violation(self) -> Violation:
@@ -47,109 +49,91 @@ class Investigation:
         return self._record.violation
 
     def begin(self, play: Play) -> None:
-        """Make what a play has shown the record's violation."""
+        """Make what a play has shown the record's violation, and say so."""
         if self._record.violation is not None:
             self._set_aside()
-        self._record.violation = _violation_in(play, self._directory / SMALLEST)
-        self._violation.age = max(0, self._player.age - 1)
-        self._save(Failure(schedule_of(play.prepared.playbook), play.verdict, str(play.run.path)))
+        violation = self._record.violation = _violation_in(play, self._directory / SMALLEST)
+        violation.age = max(0, self._player.age - 1)
+        schedule = schedule_of(play.prepared.playbook)
+        (self._directory / FIRST).write_text(self._saved_text(schedule, violation), encoding="utf-8")
+        self._save(Failure(schedule, play.verdict, violation.run))
+        self._say(f"  FAILED: {violation.why}")
+        self._say(f"  report: {play.run.report}")
 
     def saved(self) -> Failure:
-        """The smallest failure so far. Raises :class:`InputError`."""
+        """The best failure so far. Raises :class:`InputError`."""
+        return _failure_in(self._violation.playbook, self._violation.run)
+
+    def _first(self) -> Failure:
+        """The whole schedule. Earlier releases did not keep it."""
+        path = self._directory / FIRST
+        return _failure_in(str(path), self._violation.first_run) if path.exists() else self.saved()
+
+    def finish(self, limits: Limits, shrinking_s: float, pairs: int) -> None:
+        inquire(self._first(), self.saved(), Trials(self, self._violation, shrinking_s, self._say), limits, pairs)
+
+    # As a replayer.
+
+    def play(self, schedule: Schedule, *, is_shifted: bool) -> Trial | None:
         violation = self._violation
-        verdict = RunDir.open(violation.run).read_verdict()
-        if verdict is None:
-            raise InputError(f"{violation.run} has lost its verdict", hint="Begin another search.")
-        return Failure(schedule_of(load(violation.playbook)[0]), verdict, violation.run)
+        rng = Random(f"{violation.seed}/{violation.shrinking_plays}/{violation.pairs_played}")
+        return self._play(schedule, lambda prepared: shifted(prepared, rng) if is_shifted else prepared)
 
-    def shrink(self, repeats: int) -> None:
-        violation, first = self._violation, self.saved()
-        prepared = self._player.prepare(violation.playbook, None)
-        assert isinstance(prepared.subject, ExternalTarget)
-        space = prepared.subject.fault_space
-        shrinker = PlaybookShrinker(first, violation.kind, space.groups, self, substitutes_in(prepared, space))
-        recurs = violation.recurs or shrinker.recurs()
-        if not recurs and _digest(self._text(shrinker.best, violation)) not in violation.in_vain:
-            raise Deviation("no replay of the violation proved anything, so it is not known whether it recurs")
-        violation.recurs = recurs
-        if violation.recurs:
-            shrinker.shrink()
-            if repeats:
-                self._settle_on_one(shrinker.candidates(), repeats)
-        else:
-            self._say(f"not shrunk: {violation.why_it_stays()}")
-            self._save(first)
-        violation.is_finished = True
-        self._record.write(self._directory)
+    def play_without_faults(self, schedule: Schedule, exposed_s: float) -> Trial | None:
+        return self._play(schedule, lambda prepared: without_faults(prepared, exposed_s))
 
-    # For the shrinker.
-
-    def can_afford(self, plays: int) -> bool:
-        return self._violation.shrinking_plays + plays <= PLAYS_MAX and self._violation.shrinking_s < SHRINKING_S
-
-    def attempt(self, schedule: Schedule, *, is_replay: bool = False) -> Failure | None:
-        violation, text = self._violation, self._text(schedule, self._violation)
-        digest = _digest(text)
-        if digest in violation.in_vain and not is_replay:
-            return None
-        for _ in range(TRIES):
-            progress = f"play {violation.shrinking_plays + 1}, {span(violation.shrinking_s)} of {span(SHRINKING_S)}"
-            self._say(f"[{progress}] {'replaying' if is_replay else 'shrinking'}: {in_words(schedule)}")
-            play = self._play(text)
-            if play is None:
-                return None
-            if self._recurs(play):
-                return Failure(schedule, play.verdict, str(play.run.path))
-            if play.has_passed or play.violations:
-                violation.in_vain.append(digest)
-                self._record.write(self._directory)
-                return None
-        return None
+    def digest(self, schedule: Schedule) -> str:
+        key = repr(list(schedule))  # far quicker than its playbook
+        if key not in self._digests:
+            text = self._text(schedule, self._violation)
+            self._digests[key] = hashlib.sha256(text.encode()).hexdigest()[:16]
+        return self._digests[key]
 
     def adopt(self, failure: Failure) -> None:
-        if not _kinds(failure.schedule) <= _kinds(self.saved().schedule):
+        is_of_other_kinds = not _kinds(failure.schedule) <= _kinds(self.saved().schedule)
+        if is_of_other_kinds and not _kinds(failure.schedule) <= _kinds(self._first().schedule):
             self._set_aside()
-        self._violation.recurs = True
         self._save(failure)
 
-    def _play(self, text: str) -> Play | None:
-        """None if the candidate cannot be planned: a cut among the targets needs several, say."""
+    def checkpoint(self) -> None:
+        self._save(self.saved())
+
+    def _play(self, schedule: Schedule, adjusted: Callable[[Prepared], Prepared]) -> Trial | None:
         began_s, path = time.monotonic(), self._directory / "candidate.yaml"
-        path.write_text(text, encoding="utf-8")
+        path.write_text(self._text(schedule, self._violation), encoding="utf-8")
         try:
-            planned = self._player.prepare(str(path), None)
+            prepared = self._player.prepare(str(path), None)
         except InputError as error:
             self._say(f"  refused: {error.message}")
             return None
         finally:
             path.unlink()
-        play = self._player.play(planned)
-        self._violation.shrinking_plays += 1
-        self._violation.shrinking_s = round(self._violation.shrinking_s + time.monotonic() - began_s, 1)
-        return play
-
-    def _recurs(self, play: Play) -> bool:
-        kind = self._violation.kind
-        recurs = kind in play.violations
-        self._say(f"  {kind} fails again" if recurs else f"  not again: {play.verdict.verdict}")
+        play = self._player.play(adjusted(prepared))
+        trial = Trial(play.verdict, str(play.run.path), _exposed_s(play), time.monotonic() - began_s)
         if play.has_passed:
             play.discard()
-        elif play.violations and not recurs:
-            self._keep_other(play)
-        return recurs
+        elif play.violations and self._violation.kind not in play.violations:
+            self._keep_other(play, schedule)
+        return trial
 
     # The files.
 
     def _text(self, schedule: Schedule, violation: Violation) -> str:
         title = f"{violation.kind} fails after {counted(len(schedule), 'fault')}"
-        note = {"description": f"{capitalised(why)}."} if (why := violation.why_it_stays()) else {}
-        return self._playbooks.of(schedule, title, seed=violation.seed, **note)
+        return self._playbooks.of(schedule, title, seed=violation.seed)
+
+    def _saved_text(self, schedule: Schedule, violation: Violation) -> str:
+        title = f"A regression test for {violation.kind}"
+        return self._playbooks.of(schedule, title, description=violation.description(), seed=violation.seed)
 
     def _save(self, failure: Failure) -> None:
         violation = self._violation
         violation.faults = [strike.in_words() for strike in failure.schedule]
         violation.run, violation.why = failure.run, _why(failure.verdict, violation.kind)
-        (self._directory / SMALLEST).write_text(self._text(failure.schedule, violation), encoding="utf-8")
+        # An interruption must not leave half of it.
+        aside = self._directory / f".{SMALLEST}"
+        aside.write_text(self._saved_text(failure.schedule, violation), encoding="utf-8")
+        aside.replace(self._directory / SMALLEST)
         self._record.write(self._directory)
 
     def _set_aside(self) -> None:
@@ -158,53 +142,39 @@ class Investigation:
         path.write_bytes((self._directory / SMALLEST).read_bytes())
         self._record.others.append(msgspec.structs.replace(self._violation, playbook=str(path), in_vain=[]))
 
-    def _keep_other(self, play: Play) -> None:
+    def _keep_other(self, play: Play, schedule: Schedule) -> None:
         """Keep a candidate that breaks another claim, unless one has broken that claim before."""
         other = _violation_in(play, self._path_of_next_other())
         if other.kind in {known.kind for known in self._record.others}:
             return
-        Path(other.playbook).write_text(self._text(schedule_of(play.prepared.playbook), other), encoding="utf-8")
+        Path(other.playbook).write_text(self._saved_text(schedule, other), encoding="utf-8")
         self._record.others.append(other)
 
     def _path_of_next_other(self) -> Path:
         return self._directory / f"other-{len(self._record.others) + 1}.yaml"
 
-    # How often it recurs.
 
-    def _settle_on_one(self, candidates: Iterable[Failure], repeats: int) -> None:
-        """Save the first candidate that fails at least every second time, or else the one that fails most often."""
-        violation, rates = self._violation, []
-        for failure in candidates:
-            self._save(failure)
-            self._measure(repeats)
-            if 2 * violation.failed >= violation.played:
-                return
-            rates.append((violation.failed, violation.played, failure))
-        violation.failed, violation.played, failure = max(rates, key=lambda rate: rate[0] / rate[1])
-        self._save(failure)
+def _failure_in(playbook: str, run: str) -> Failure:
+    verdict = RunDir.open(run).read_verdict()
+    if verdict is None:
+        raise InputError(f"{run} has lost its verdict", hint="Begin another search.")
+    return Failure(schedule_of(load(playbook)[0]), verdict, run)
 
-    def _measure(self, repeats: int) -> None:
-        violation = self._violation
 
-        def begins(number: int) -> None:
-            self._say(f"repeating {violation.playbook}: play {number} of {repeats}")
-
-        violation.played = violation.failed = 0
-        for play in self._player.repeat(violation.playbook, None, repeats, begins):
-            if self._recurs(play):
-                violation.failed += 1
-                violation.run, violation.why = str(play.run.path), _why(play.verdict, violation.kind)
-            violation.played += 1
-            self._record.write(self._directory)
-            if 2 * (violation.played - violation.failed) > repeats:
-                return
+def _exposed_s(play: Play) -> float:
+    """For how long its faults, and the recovery from them, have lengthened a play."""
+    events, _ = read_events(play.run.events)
+    times_s = [event["t"] for event in events if event.get("phase") in ("method", "steady-after")]
+    if not times_s:
+        return 0.0
+    return max(0.0, float(times_s[-1] - times_s[0]) - play.prepared.plan.after_s)
 
 
 def _violation_in(play: Play, playbook: Path) -> Violation:
     """The weightiest violation of a play. Its schedule is to be saved as ``playbook``."""
     schedule, kind = schedule_of(play.prepared.playbook), play.violations[0]
     why, run = _why(play.verdict, kind), str(play.run.path)
-    return Violation(
+    violation = Violation(
         kind=kind,
         seed=play.prepared.seed,
         why=why,
@@ -215,10 +185,9 @@ def _violation_in(play: Play, playbook: Path) -> Violation:
         first_faults=len(schedule),
         playbook=str(playbook),
     )
-
-
-def _digest(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
+    if not has_injected(play.verdict):
+        violation.happened_without_faults(run)
+    return violation
 
 
 def _kinds(schedule: Schedule) -> set[str]:

@@ -26,14 +26,7 @@ def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | Non
             raise InputError(f"roles.{name}.consistency: no client connects to it", hint="Add it to load.select.")
     if roles and all(role.read_only for role in roles.values()):
         raise InputError("load.select: all its nodes are read-only", hint="Add one that takes writes.")
-    default = targets.consistency or next(iter(workload_named(targets.workload).models))
-    if default == ONLY_DURABILITY:
-        default = EVENTUAL  # so that only the final reads must show every write; no check judges the model itself
-    models = {node: role.consistency or default for node, role in roles.items()}
-    converging = [node for node, model in models.items() if model == EVENTUAL]
-    if targets.load.follow_leader == "all" and len(converging) > 1 and targets.consistency != ONLY_DURABILITY:
-        hint = f"Use 'follow-leader: writes'. Or, to check only durability, 'consistency: {ONLY_DURABILITY}'."
-        raise InputError(f"with 'follow-leader: all' no follower is read, so '{EVENTUAL}' can never pass", hint=hint)
+    models = _models(targets, nodes)
     return Promises(
         workload=targets.workload,
         consistency=models,
@@ -41,6 +34,31 @@ def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | Non
         lagging=[node for node, role in roles.items() if role.read_only or models[node] not in STRICT],
         loss_window_s=targets.durability or 0.0,
     )
+
+
+def refuse_before_start(targets: TargetFile) -> None:
+    """Raise :class:`InputError` for a promise that the nodes named in a file can never keep, before any has started."""
+    roles = {name: node.role or name for name, node in targets.nodes.items()}
+    # A label may give the others another role.
+    named = [NodeRef(name, role, "", "") for name, role in roles.items() if role in targets.roles]
+    if targets.load is not None and targets.makes_promises:
+        _models(targets, named)
+
+
+def _models(targets: TargetFile, nodes: Sequence[NodeRef]) -> dict[str, str]:
+    """The consistency model of each node that clients connect to. Raises :class:`InputError`."""
+    assert targets.load is not None
+    default = targets.consistency or next(iter(workload_named(targets.workload).models))
+    if default == ONLY_DURABILITY:
+        default = EVENTUAL  # so that only the final reads must show every write; no check judges the model itself
+    models = {}
+    for node in select(targets.load.select, nodes):
+        models[node.name] = targets.roles.get(node.role, TargetRole()).consistency or default
+    converging = [node for node, model in models.items() if model == EVENTUAL]
+    if targets.load.follow_leader == "all" and len(converging) > 1 and targets.consistency != ONLY_DURABILITY:
+        hint = f"Use 'follow-leader: writes'. Or, to check only durability, 'consistency: {ONLY_DURABILITY}'."
+        raise InputError(f"with 'follow-leader: all' no follower is read, so '{EVENTUAL}' can never pass", hint=hint)
+    return models
 
 
 def history_checks(targets: TargetFile, beside: Path) -> set[str]:

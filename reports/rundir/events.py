@@ -63,7 +63,8 @@ step       of a drill on a private copy: what the players have done, as in :mod:
 awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
 restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
 page       name, url: a page that is served during the run. The terminal prints it
-note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come
+note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come;
+           failover_of: that of a fault that has waited for a new leader, with ok: whether one came
 ========== =====================================================================================================
 
 Unknown events and fields are kept and shown, never refused: the vocabulary grows.

@@ -43,7 +43,8 @@ import json
 import os
 import struct
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack
 from operator import attrgetter
 from pathlib import Path
 
@@ -69,6 +70,8 @@ SWEEP = "sweep"
 """How the names of the final reads' writers begin."""
 SWEEP_PAST_CACHES = f"{SWEEP}-past-caches"
 """The same for the second reading of a journey's writes, after callers and caches were restarted."""
+EARLIER = "earlier"
+"""How the names of the writers begin whose operations are copied from earlier runs on the same system."""
 NO_ITEM = "-"
 ANY_ITEM = "*"
 UNTOLD = "\x00untold"
@@ -129,6 +132,11 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     def is_final(self) -> bool:
         """Whether the operation is one of the final reads."""
         return self.op == "final" or self.writer.startswith(SWEEP)
+
+    @property
+    def is_earlier(self) -> bool:
+        """Whether an earlier run has sent it. It is here so that its item is read and judged once more."""
+        return self.writer.startswith(EARLIER)
 
     @property
     def condition_failed(self) -> bool:
@@ -368,6 +376,25 @@ def read_history(path: str | os.PathLike[str]) -> tuple[list[Operation], list[Pr
         operations.extend(_read_file(file, problems))
     operations.sort(key=attrgetter("invoked_ns"))
     return operations, problems
+
+
+def write_operations(directory: Path, operations: Iterable[Operation]) -> None:
+    """Write operations that have been read from histories, in a file for each of their writers."""
+    with ExitStack() as stack:
+        writers: dict[str, HistoryWriter] = {}
+        for it in operations:
+            if it.writer not in writers:
+                writer = HistoryWriter(directory / f"{it.writer}.log", it.writer, offset=None)
+                writers[it.writer] = stack.enter_context(writer)
+            number = writers[it.writer].invoke(
+                it.op, it.table, it.key, it.value, it.expect,
+                az=it.az, endpoint=it.endpoint, session=it.session, intended_ns=it.intended_ns, t_ns=it.invoked_ns,
+            )  # fmt: skip
+            if it.answered_ns != NEVER_NS:
+                answered_ns = it.answered_ns if it.ended_ns == NEVER_NS else it.ended_ns
+                writers[it.writer].complete(
+                    number, it.outcome, status=it.status, error=it.error, value=it.observed, t_ns=answered_ns
+                )
 
 
 class Acknowledgements:

@@ -12,6 +12,7 @@ from blackstart.errors import InputError
 from chaos.audit.planning import playbooks
 from chaos.playbook.questions import ADDRESS, Question
 from chaos.systems import file
+from chaos.systems.promises import refuse_before_start
 
 
 class NamesNoCopy(InputError):
@@ -30,6 +31,7 @@ def targets_on(copy_id: str, path: Path, values: Sequence[str] = ()) -> file.Tar
     for role in written.roles.values():
         probes += [role.health, role.leader]
     refuse_other_hosts(probes, str(path))
+    refuse_before_start(written)
     return written
 
 

@@ -39,14 +39,12 @@ from chaos.playbook.scenarios import is_scenario
 from chaos.search.page import PAGE, publish
 from chaos.search.player import Player
 from chaos.search.record import RECORD, Record, read_record
-from chaos.search.result import Violation
+from chaos.search.result import PAIRS_MIN, REPEATS_MAX, Violation
 from chaos.search.schedules import Playbooks
 from chaos.search.search import Search
 from chaos.systems import file
 from chaos.systems.environment import TargetFileEnvironment
 from reports.phrases import capitalised, listed
-
-REPEATS_MIN = 4
 
 
 class Request(NamedTuple):
@@ -55,6 +53,7 @@ class Request(NamedTuple):
     files: Sequence[Path]
     targets: Path | None
     seconds: float
+    shrinking_s: float
     seed: int | None
     repeats: int
     resume: Path | None
@@ -110,7 +109,9 @@ def explore(request: Request) -> int:
         record.played_on = capitalised(where)
         stop: Stop | None = Stop("aborted", "the search could not go on")
         try:
-            Search(player, playbooks, record, directory, _say).run(request.seconds, request.repeats)
+            Search(player, playbooks, record, directory, _say).run(
+                request.seconds, request.shrinking_s, request.repeats
+            )
             stop = None
         except (KeyboardInterrupt, Interrupted):
             stop = Stop("interrupted", "a person stopped it")
@@ -246,9 +247,7 @@ def _show(record: Record, request: Request, place: Place, directory: Path, out: 
     if violation is not None:
         why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"
         lines += violation.lines(record.command, why_not_shrunk)
-        if violation.played and request.repeats < REPEATS_MIN:
-            lines.append("so few plays say little about how often it fails: play it again with --repeat 10")
-    if violation is None or violation.recurs is False or (starts_afresh and not violation.is_finished):
+    if violation is None or violation.recurs is False or (starts_afresh and violation.is_due(PAIRS_MIN)):
         lines.append(f"to go on, repeat the command with: --resume {shlex.quote(str(directory))}")
     lines.append(f"the search's report: {directory / PAGE}")
     show_result(record.verdict, lines, out, wraps=False)
@@ -260,6 +259,6 @@ def _command_for(violation: Violation, request: Request, place: Place) -> str:
     if not request.in_place:
         command += [f"--compose={path}" for path in request.compose_files()]
     command += [f"--{name}={value}" for name, values in options.items() for value in values]
-    if violation.failed < violation.played:  # a single play may well pass
-        command.append(f"--repeat={REPEATS_MIN}")
+    if violation.repeats is not None:
+        command.append(f"--repeat={min(violation.repeats, REPEATS_MAX)}")
     return shlex.join(command)

@@ -51,8 +51,9 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         models.append(_survey(pairs, allowed, nodes, workload, promised, result))
         findings += result.findings
         excused += result.excused
-        for boot_s, count in result.found_at:
-            times_s += [boot_s - history.start_ns / 1e9] * count
+        for since_first_s, count in result.found_at:
+            first_s = (history.operations[0].invoked_ns - history.start_ns) / 1e9  # calls count from there
+            times_s += [first_s + since_first_s] * count
     _add_nodes_and_times(findings, pairs, history.start_ns)
 
     def describe(result: str) -> str:

@@ -22,6 +22,6 @@ def set_up(project, system, **variables):
 
 
 def found(blackstart):
-    code, record = blackstart.call(*SEARCH, "--repeat", "0", "--json", timeout_s=1200)
+    code, record = blackstart.call(*SEARCH, "--shrink-for", "0s", "--repeat", "0", "--json", timeout_s=1200)
     assert code == 1, blackstart.said()
     return record["violation"]

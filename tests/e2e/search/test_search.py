@@ -1,6 +1,8 @@
 """Searches on private copies of Debian's etcd, PostgreSQL and Redis, whose weak settings are known."""
 
+import itertools
 import json
+import shlex
 import signal
 
 import pytest
@@ -44,7 +46,7 @@ def test_sentinel_loses_writes_through_a_failover(project):
     change(project.folder / "targets.yaml", "[crash, pause, partition]", "[partition]")
     violation = found(blackstart)
     assert violation["kind"] == "durability"
-    assert len(violation["faults"]) <= 2
+    assert violation["faults"][0].startswith("partition")
 
 
 WEAKENED = {
@@ -54,20 +56,31 @@ WEAKENED = {
 }
 
 
-# Other tests find the losses of Sentinel and PostgreSQL, and play a saved playbook again.
-@pytest.mark.parametrize(
-    "system", ["etcd", *(pytest.param(it, marks=pytest.mark.repeat) for it in ("sentinel", "postgresql"))]
-)
-def test_a_known_weakness_is_found_from_any_seed_and_its_playbook_fails_again(project, system):
+def known_weaknesses():
+    """Other tests find the losses of Sentinel and PostgreSQL."""
+    for system, seed in itertools.product(WEAKENED, ("1", "2")):
+        yield pytest.param(system, seed, marks=[] if (system, seed) == ("etcd", "1") else pytest.mark.repeat)
+
+
+@pytest.mark.timeout(3000)
+@pytest.mark.parametrize(("system", "seed"), list(known_weaknesses()))
+def test_a_known_weakness_is_saved_as_a_test_that_fails_until_it_is_repaired(project, system, seed):
     blackstart = set_up(project, system)
-    name, old, new = WEAKENED[system]
-    change(project.folder / name, old, new)
-    code, record = blackstart.call(*SEARCH[:3], "--repeat", "2", "--json", timeout_s=1400)
+    name, sound, weak = WEAKENED[system]
+    repaired = (project.folder / name).read_text()
+    change(project.folder / name, sound, weak)
+    limits = ("--shrink-for", "3m", "--repeat", "5")
+    code, record = blackstart.call(*SEARCH[:3], "--seed", seed, *limits, "--json", timeout_s=2000)
     assert code == 1, blackstart.said()
     violation = record["violation"]
     assert violation["kind"] == ("linearizability" if system == "etcd" else "durability"), blackstart.said()
-    assert (len(violation["faults"]), violation["failed"] > 0) == (1, True), blackstart.said()
-    assert "--compose=" in (project.folder / violation["run"] / "report.html").read_text()
+    assert (violation["played"], violation["played_without"]) == (5, 5), blackstart.said()
+    _, *again = shlex.split(record["command"])
+    assert again[-1] == f"--repeat={violation['repeats']}"
+    assert blackstart.call(*again, "--json", timeout_s=1400)[0] == 1, blackstart.said()
+    if system != "sentinel":  # which loses writes in any failover
+        (project.folder / name).write_text(repaired)
+        assert blackstart.call(*again, "--json", timeout_s=1400)[0] == 0, blackstart.said()
 
 
 @pytest.mark.parametrize("system", ["etcd", "postgresql"])

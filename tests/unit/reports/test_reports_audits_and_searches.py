@@ -42,18 +42,31 @@ def test_an_audit_that_stored_no_claims_still_shows_its_gaps(tmp_path):
     assert "not-confirmed" in today
 
 
-def test_a_search_opens_with_the_loss_of_its_smallest_playbook_wherever_it_was_moved(tmp_path):
+@pytest.mark.parametrize(
+    ("cause", "headline"),
+    [
+        ("faults", "acknowledged writes were lost when zone b"),
+        ("no-fault", "Writes were lost; this happens without any fault"),
+        ("not-established", "Writes were lost; the cause is not established"),
+    ],
+)
+def test_a_search_opens_with_its_loss_wherever_it_was_moved_and_blames_only_a_proven_cause(tmp_path, cause, headline):
     run = make_run(tmp_path, Shape(lose=2))
     conclude(run)
     elsewhere = f"/elsewhere/{run.path.name}"
     violation = Violation(
-        kind="durability", seed=1, why="lost", playbook="smallest.yaml", run=elsewhere, first_faults=7
+        kind="durability", seed=1, why="writes were lost", playbook="smallest.yaml", run=elsewhere, first_faults=7
     )
     violation.faults, violation.is_finished, violation.played, violation.failed = ["crash"], True, 10, 9
+    violation.cause, violation.shrinking_plays, violation.repeats = cause, 5, 4
+    violation.pairs = violation.pairs_played = violation.played_without = 10
     Record(targets_digest="", seed=1, verdict="failed", violation=violation).write(tmp_path)
     text = first_screen(tmp_path)
-    assert "acknowledged writes were lost when zone b" in text
-    assert "From a schedule of 7 faults to 1, drawn below. That playbook fails in 9 of 10 plays." in text
+    assert headline in text
+    assert ("were lost when zone b" in text) == (cause == "faults")
+    assert "From a schedule of 7 faults to 1." in text
+    assert "fails in 9 of 10 plays, and in 0 of 10 without any fault" in text
+    assert "--repeat 4" in text
 
 
 def test_a_clean_search_says_how_much_it_has_played(tmp_path):

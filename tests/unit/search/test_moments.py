@@ -25,6 +25,8 @@ from chaos.systems.health import TargetHealth
 from chaos.systems.moments import Moments
 from cluster.gameday.simulated.clock import VirtualTime
 from cluster.sim.simulation import Simulation
+from reports.expectations import Measurements, grade
+from reports.rundir import FaultRecord, Plan
 from reports.rundir.history import Acknowledgements, HistoryWriter
 from tests.helpers.platform.machines import PaperMachine, inject
 from tests.helpers.platform.smallest_system import Switch, Switches
@@ -43,12 +45,14 @@ def played(*actions, moment_at_s=None, zones=3, **options):
     return play(playbook, moment_at_s, **options)
 
 
-def play(playbook, moment_at_s, leaders=lambda now_s: "a"):
+def play(playbook, moment_at_s, leaders=lambda now_s: "a", events=None):
     """Play on virtual time. Returns when each fault reached a state, and the notes."""
     stop, states, notes = StopRequest(), {}, []
     clock = VirtualTime(Simulation(1), stop)
 
     def emit(event, **fields):
+        if events is not None:
+            events.append({"event": event, "t": clock.now(), **fields})
         if event == "fault":
             states[fields["name"], fields["state"]] = round(clock.now(), 1)
         else:
@@ -79,13 +83,18 @@ def test_a_fault_begins_at_its_moment_and_keeps_its_length():
     assert (states["x", "injected"], states["x", "healed"]) == pytest.approx((4, 6), abs=0.11)
 
 
-@pytest.mark.parametrize(("successor", "healed_s"), [("b", 30), (None, 120)])
-def test_a_fault_lasts_until_another_node_leads(successor, healed_s):
+@pytest.mark.parametrize(("successor", "healed_s", "result"), [("b", 30, "ok"), (None, 120, "failed")])
+def test_a_fault_lasts_until_another_node_leads_which_a_playbook_can_expect(successor, healed_s, result):
     def leaders(now_s):
         return "a" if now_s < 2 else None if now_s < 30 else successor
 
-    states, _ = played("name: x, targets: leader, for: 2m, until: new-leader", leaders=leaders)
+    events = []
+    states, _ = played("name: x, targets: leader, for: 2m, until: new-leader", leaders=leaders, events=events)
     assert states["x", "healed"] == pytest.approx(healed_s, abs=0.6)
+    plan = Plan(playbook="x", expect={"failover": True})
+    for effect, graded in (("confirmed", result), ("not-confirmed", "unknown")):
+        fault = FaultRecord(name="x", kind="power-off", targets=["a"], injected_s=0, effect=effect)
+        assert [it.result for it in grade(plan, Measurements(faults=[fault], events=events))] == [graded]
 
 
 def test_a_fault_that_has_failed_is_not_confirmed_by_its_revert(monkeypatch):

@@ -14,17 +14,17 @@ from blackstart.nodes import GroupView, NodeRef
 from chaos.audit.planning import gaps
 from chaos.audit.planning.exploring import gaps_of_a_search
 from chaos.commands.repeat import verdict_on
+from chaos.engine.system import RunOptions
 from chaos.planning.plan import make_plan
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.playbook import load
-from chaos.search.playbook_shrinker import substitutes_in
 from chaos.search.player import Play, Player
 from chaos.search.record import Record, coverage_of, read_record
-from chaos.search.schedules import Playbooks, schedule_of
+from chaos.search.schedules import NO_LIMIT, Playbooks, schedule_of
 from chaos.search.search import Search
-from chaos.search.violations import SHRINKING_S
+from chaos.search.strengthening import Limits
 from chaos.systems.exploring import Exploring
 from chaos.systems.file import OwnLoad
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
@@ -32,20 +32,26 @@ from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, 
 NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)]
 EXPLORING = Exploring(survives=["crash", "pause", "partition"])
 SPACE = FaultSpace(EXPLORING.survives, [GroupView("member", "member", ("m1", "m2", "m3"), None)])
+SHRINKING_S = 600
 NUMBERS = itertools.count()
 SUBJECT = ExternalTarget("x", "etcd", None, None, None, 0, [], False, [], "", SPACE)
 
 
 class Pretender(Player):
-    """``judge(schedule)`` gives a verdict's word, or the strike that loses a write."""
+    """``judge(schedule)`` gives a verdict's word, or the strike that loses a write.
+
+    ``unsteady`` stands for a play that never begins, and ``stale`` for one that fails before any fault.
+    """
 
     load = LoadSummary(operations=10, acknowledged_writes=3, failed=4, unknown=1)
+    without_faults = "passed"
+    elects = True
 
     def __init__(self, directory, judge, *, starts_afresh=True):
         self.environment = SimpleNamespace(starts_afresh=starts_afresh)
         self.directory, self.judge = directory, judge
-        self.schedules, self.ages = [], []
-        self._is_used, self.age = False, 0
+        self.schedules, self.ages, self.controls = [], [], []
+        self._is_used, self.age, self._earlier = False, 0, []
 
     def prepare(self, playbook, seed):
         if self._is_used:
@@ -68,26 +74,33 @@ class Pretender(Player):
 
     def play(self, prepared):
         schedule = schedule_of(prepared.playbook)
-        self.schedules.append(schedule)
+        (self.schedules if schedule else self.controls).append(schedule)
         self.ages.append(self.age)
         self._is_used, self.age = True, self.age + 1
-        outcome = self.judge(schedule)
-        word = outcome if isinstance(outcome, str) else "failed"
+        outcome = self.judge(schedule) if schedule else self.without_faults
+        word = (
+            {"unsteady": "aborted", "stale": "failed"}.get(outcome, outcome) if isinstance(outcome, str) else "failed"
+        )
         faults = []
         for strike in schedule:
-            times = {"injected_s": strike.action.at, "healed_s": strike.action.at + strike.for_s}
-            faults.append(FaultRecord(name=strike.action.name, kind=strike.action.action, effect="confirmed", **times))
+            times = {"injected_s": strike.action.at, "healed_s": strike.action.at + strike.for_s, "effect": "confirmed"}
+            if outcome in ("unsteady", "stale"):
+                times = {}
+            faults.append(FaultRecord(name=strike.action.name, kind=strike.action.action, **times))
         checks, claims = [], []
         if word == "failed":
-            finding = {"what": "lost", "invoked_s": outcome.action.at + 0.5}
+            finding = {"what": "lost", "invoked_s": 0 if outcome == "stale" else outcome.action.at + 0.5}
             checks = [CheckResult(name="durability", result="failed", findings=[finding])]
             claims = [Claim("durability", "refuted", f"a write was lost through {len(schedule)} faults", 1)]
         evidence = {"faults": faults, "checks": checks, "claims": claims, "load": self.load}
         ended = "aborted" if word == "aborted" else "completed"
         verdict = Verdict(verdict=word, playbook="x", why=[word], ended=ended, **evidence)
         run = RunDir.create(self.directory, f"play-{next(NUMBERS)}", prepared.seed)
+        run.history.mkdir(exist_ok=True)
         run.write_plan(Plan(playbook="x"))
         run.write_verdict(verdict)
+        if self.elects and any(strike.action.until for strike in schedule if hasattr(strike.action, "until")):
+            run.events.write_text(json.dumps({"event": "leader", "t": 2.0, "group": "member", "node": "m2"}) + "\n")
         return Play(prepared, run, verdict)
 
 
@@ -95,11 +108,11 @@ def after_the_tour(seed=1):
     return Record(targets_digest="", seed=seed, toured=99, failovers_s={"member": 2.0})
 
 
-def search(directory, judge, record=None, seconds=60, **options):
+def search(directory, judge, record=None, seconds=60, shrinking_s=SHRINKING_S, pairs=5, **options):
     player = Pretender(directory, judge, **options)
     record = record or after_the_tour()
     playbooks = Playbooks(EXPLORING, OwnLoad(client="etcd"), is_private=True)
-    Search(player, playbooks, record, directory, lambda text: None).run(seconds, 10)
+    Search(player, playbooks, record, directory, lambda text: None).run(seconds, shrinking_s, pairs)
     record.conclude(["crash", "pause", "partition"], None)
     return record, player
 
@@ -122,8 +135,10 @@ def test_a_violation_is_shrunk_to_its_cause_in_a_few_plays(tmp_path, seed):
     assert a_long_cut_of_the_leader([strike]) == strike
     assert strike.action.at == 0
     assert strike.for_s < 6
-    assert (record.verdict, record.violation.failed, record.violation.played) == ("failed", 10, 10)
-    assert len(player.schedules) - record.drawn - 10 <= 6
+    assert (record.verdict, record.violation.failed, record.violation.played) == ("failed", 5, 5)
+    assert (record.violation.cause, record.violation.repeats, len(player.controls)) == ("faults", 4, 5)
+    assert "--repeat 4" in load(record.violation.playbook)[0].description
+    assert len(player.schedules) - record.drawn - 5 <= 11
     assert Path(record.violation.run).is_dir()
     assert f"through {record.violation.first_faults} faults" in record.why
 
@@ -152,15 +167,16 @@ def test_one_fault_of_another_kind_takes_the_place_of_several(tmp_path):
 
 
 def test_a_candidate_that_breaks_another_claim_is_reported_once(tmp_path, monkeypatch):
-    def violations(play):
-        return ["durability" if len(play.verdict.faults) > 1 else "recovery"]
+    def violations(verdict):
+        return {0: [], 1: ["recovery"]}.get(len(verdict.faults), ["durability"])
 
-    monkeypatch.setattr(Play, "violations", property(violations))
+    monkeypatch.setattr("chaos.search.player.violations_in", violations)
+    monkeypatch.setattr("chaos.search.trials.violations_in", violations)
     monkeypatch.setattr("chaos.search.violations._why", lambda verdict, kind: f"{kind} does not hold")
     record, _ = search(tmp_path, lambda schedule: schedule[0])
     (other,) = record.others
     assert (record.violation.kind, other.kind) == ("durability", "recovery")
-    assert load(other.playbook)[0].title == "recovery fails after 1 fault"
+    assert load(other.playbook)[0].title == "A regression test for recovery"
     assert Path(other.run).is_dir()
 
 
@@ -169,8 +185,8 @@ def test_a_power_cut_of_all_nodes_is_tried_in_place_of_several(tmp_path):
     (tmp_path / "random.yaml").write_text(Playbooks(exploring, OwnLoad(client="etcd"), is_private=True).random())
     space = SPACE._replace(survives=exploring.survives)
     playbook = unroll(load(str(tmp_path / "random.yaml"))[0], NODES, 1, space)
-    prepared = SimpleNamespace(plan=SimpleNamespace(nodes=NODES), playbook=playbook, seed=1)
-    assert [strike.in_words() for strike in substitutes_in(prepared, space)] == ["power-off of m1, m2, m3 for 6 s"]
+    substitutes = Limits(NODES, NO_LIMIT, space).substitutes(schedule_of(playbook))
+    assert [strike.in_words() for strike in substitutes] == ["power-off of m1, m2, m3 for 6 s"]
 
 
 @pytest.mark.parametrize("ended", ["completed", "interrupted"])
@@ -183,7 +199,7 @@ def test_a_violation_is_kept_if_its_play_was_over_at_ctrl_c(ended):
         stop.hurry.set()
         return SimpleNamespace(play=lambda: verdict, run=None)
 
-    player, plays = Player(SimpleNamespace(game_day=game_day), None), []
+    player, plays = Player(SimpleNamespace(game_day=game_day), RunOptions()), []
     with suppress(Interrupted):
         plays.append(player.play(None))
     assert len(plays) == (ended == "completed")
@@ -199,7 +215,7 @@ def test_a_schedule_that_failed_by_luck_gives_way_to_a_larger_one(tmp_path):
 
     record, _ = search(tmp_path, judge)
     assert len(saved(record)) > 1
-    assert record.violation.failed == 10
+    assert record.violation.failed == 5
 
 
 def test_a_fault_that_is_barely_long_enough_is_made_longer(tmp_path):
@@ -213,7 +229,7 @@ def test_a_fault_that_is_barely_long_enough_is_made_longer(tmp_path):
     (strike,) = saved(record)
     assert next(lucky) > 2, "a shorter one has failed twice, and was then played in vain"
     assert strike.for_s > 4
-    assert record.violation.failed == 10
+    assert record.violation.failed == 5
 
 
 def test_without_a_fresh_start_nothing_is_played_after_a_violation(tmp_path):
@@ -269,11 +285,11 @@ def test_a_search_measures_the_failover_then_makes_its_tour_and_then_draws_on_on
     (cut,), _ = played[0]
     assert (cut.in_words(), record.failovers_s) == (
         "partition of leader-of(member) until another node leads",
-        {"member": None},
+        {"member": 2.0},
     )
     assert "partition of follower of member" in played[1][1]
     assert sum(len(schedule) for schedule, _ in played[1 : record.drawn - 1]) == record.toured == len(played[1][1]) + 1
-    assert player.ages == [*range(record.drawn), *[0] * (len(played) - record.drawn)]
+    assert player.ages == [*range(record.drawn), *[0] * (len(player.ages) - record.drawn)]
     assert record.violation.age == record.drawn - 1
 
 
@@ -311,10 +327,10 @@ def test_a_fault_that_begins_long_after_its_moment_is_not_counted_for_it(tmp_pat
 def test_a_violation_that_does_not_recur_is_kept_and_the_search_goes_on_near_it(tmp_path):
     plays = itertools.count(1)
     with pytest.raises(Interrupted):
-        search(tmp_path, stopping_at(9, lambda schedule: schedule[0] if next(plays) == 3 else "passed"))
+        search(tmp_path, stopping_at(14, lambda schedule: schedule[0] if next(plays) == 3 else "passed"))
     record = read_record(tmp_path)
     record.conclude([], Stop("interrupted", "Ctrl-C"))
-    assert (record.verdict, record.violation.shrinking_plays, record.drawn) == ("failed", 3, 5)
+    assert (record.verdict, record.violation.shrinking_plays, record.drawn) == ("failed", 8, 5)
     assert "through 2 schedules, and not on a fresh one" in load(record.violation.playbook)[0].description
     cause = saved(record)[0]
     record, player = search(tmp_path, lambda schedule: schedule[0], record)
@@ -362,13 +378,94 @@ def test_a_violation_is_not_called_rare_if_its_replays_proved_nothing(tmp_path):
     assert (record.verdict, record.violation.recurs, record.violation.is_finished) == ("failed", None, False)
 
 
-def test_shrinking_ends_at_its_time_limit(tmp_path):
+def test_without_time_for_shrinking_the_whole_schedule_gets_the_control(tmp_path):
+    record, _ = search(tmp_path, lambda schedule: schedule[0], shrinking_s=0)
+    violation = record.violation
+    assert (len(saved(record)), violation.shrinking_plays) == (violation.first_faults, 0)
+    assert (violation.is_finished, violation.recurs, violation.cause) == (True, True, "faults")
+
+
+def test_a_violation_is_shown_before_any_further_play(tmp_path):
+    said, player = [], Pretender(tmp_path, stopping_at(2, lambda schedule: schedule[0]))
+    playbooks = Playbooks(EXPLORING, OwnLoad(client="etcd"), is_private=True)
     with pytest.raises(Interrupted):
-        search(tmp_path, stopping_at(2, lambda schedule: schedule[0]))
+        Search(player, playbooks, after_the_tour(), tmp_path, said.append).run(60, 60, 5)
+    assert [line.split()[0] for line in said[1:3]] == ["FAILED:", "report:"]
+
+
+def test_what_also_happens_without_any_fault_fails_the_search_and_blames_none(tmp_path, monkeypatch):
+    monkeypatch.setattr(Pretender, "without_faults", "stale")
+    record, _ = search(tmp_path, lambda schedule: schedule[0])
+    violation = record.violation
+    assert (record.verdict, violation.cause, violation.failed_without) == ("failed", "no-fault", 5)
+    assert Path(violation.run_without_faults).is_dir()
+    assert "This happens without any fault" in load(violation.playbook)[0].description
+
+
+def test_a_play_that_fails_before_its_fault_does_not_count_for_that(tmp_path):
+    plays = itertools.count()
+    record, _ = search(tmp_path, lambda schedule: "stale" if next(plays) else schedule[0])
+    violation = record.violation
+    assert (violation.cause, violation.played, len(saved(record))) == ("no-fault", 0, violation.first_faults)
+
+
+def test_an_interrupted_control_goes_on_with_the_number_that_it_began_with(tmp_path):
+    plays = len(search(tmp_path, lambda schedule: schedule[0])[1].schedules)
+    (tmp_path / "again").mkdir()
+    with pytest.raises(Interrupted):
+        search(tmp_path / "again", stopping_at(plays - 1, lambda schedule: schedule[0]))
+    record = read_record(tmp_path / "again")
+    assert (len(saved(record)), record.violation.played, record.violation.cause) == (1, 3, "not-established")
+    _, player = search(tmp_path / "again", lambda schedule: schedule[0], record, pairs=50)
+    assert (len(player.schedules), record.violation.played, record.violation.cause) == (2, 5, "faults")
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_a_violation_of_an_earlier_release_gets_a_control_of_its_own(tmp_path, is_finished):
+    search(tmp_path, a_long_cut_of_the_leader, pairs=0)
+    (tmp_path / "first.yaml").unlink()
+    stored = json.loads((tmp_path / "search.json").read_text())
+    for key in ("cause", "pairs", "pairs_played", "played_without", "failed_without", "repeats", "is_chosen"):
+        del stored["violation"][key]
+    stored["violation"] |= {"played": 3, "failed": 3, "is_finished": is_finished}
+    (tmp_path / "search.json").write_text(json.dumps(stored))
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(9, a_long_cut_of_the_leader), read_record(tmp_path))
+    assert 0 < read_record(tmp_path).violation.played < 5
+    record, _ = search(tmp_path, a_long_cut_of_the_leader, read_record(tmp_path))
+    assert (record.violation.played, record.violation.cause, len(saved(record))) == (5, "faults", 1)
+
+
+@pytest.mark.parametrize(
+    ("unsteady", "ages", "gaps"), [([1], [0, 0, 1], 0), ([2], [0, 1, 1], 0), ([2, 3], [0, 1, 1], 1)]
+)
+def test_a_play_that_never_began_is_played_again_and_a_used_copy_gets_no_fresh_start(tmp_path, unsteady, ages, gaps):
+    plays = itertools.count(1)
+    player = Pretender(tmp_path, stopping_at(5, lambda schedule: "unsteady" if next(plays) in unsteady else "passed"))
+    playbooks, record = Playbooks(EXPLORING, OwnLoad(client="etcd"), is_private=True), after_the_tour()
+    with pytest.raises(Interrupted):
+        Search(player, playbooks, record, tmp_path, lambda text: None).run(60, 60, 5)
+    assert player.schedules[unsteady[0] - 1] == player.schedules[unsteady[0]]
+    assert (player.ages[:3], len(record.false_starts), len(record.inconclusive)) == (ages, 1, gaps)
+
+
+def test_a_failover_that_was_never_seen_is_a_gap(tmp_path, monkeypatch):
+    monkeypatch.setattr(Pretender, "elects", False)
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(2, lambda schedule: "passed"), Record(targets_digest="", seed=1))
     record = read_record(tmp_path)
-    record.violation.shrinking_s = SHRINKING_S
-    record, _ = search(tmp_path, lambda schedule: schedule[0], record)
-    assert (len(saved(record)), record.violation.is_finished) == (record.violation.first_faults, True)
+    record.conclude([], None)
+    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:failover:member"]
+
+
+def test_a_leader_that_no_fault_has_struck_is_a_gap():
+    record = paused_once()
+    record.coverage.count_missed("pause", "leader of db")
+    record.conclude(["pause"], None)
+    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:leader:db"]
+    record.coverage.count_fault("partition", "leader of db (inbound)", None)
+    record.conclude(["pause"], None)
+    assert record.verdict == "passed"
 
 
 def test_a_play_that_proved_nothing_keeps_the_search_from_passing(tmp_path):

@@ -1,7 +1,6 @@
 """The first schedules of a search give every kind of fault every aim."""
 
 from itertools import pairwise
-from random import Random
 
 import pytest
 
@@ -11,7 +10,8 @@ from chaos.planning.series import unroll
 from chaos.playbook import parse
 from chaos.playbook.model import Budget
 from chaos.search.schedules import NO_LIMIT, REST_S, Playbooks, schedule_of
-from chaos.search.tour import Tour, near
+from chaos.search.strengthening import Limits
+from chaos.search.tour import Tour
 from chaos.systems.exploring import Exploring
 from chaos.systems.file import OwnLoad
 from tests.unit.search.test_schedules import GROUP, NODES, playbooks
@@ -69,10 +69,24 @@ def test_a_fault_on_a_leader_outlasts_the_failover_and_each_has_its_rest(failove
 
 
 @pytest.mark.parametrize(
-    ("survives", "cuts"), [(KINDS, ["partition"]), (["restart", "crash"], ["crash"]), (["restart"], [])]
+    ("survives", "cuts"),
+    [
+        (KINDS, ["partition"]),
+        (["restart", "crash"], ["crash"]),
+        (["restart"], []),
+        (["crash", {"action": "partition", "with": {"from": "role=web"}}], ["crash"]),
+        (["crash", {"action": "partition", "with": {"from": "role=member"}}], ["partition"]),
+        ([{"action": "partition", "with": {"direction": "inbound"}}], []),
+    ],
 )
 def test_a_failover_is_measured_only_with_a_fault_that_the_system_is_to_survive(survives, cuts):
     assert [strike.action.action for (strike,) in tour_of(survives).failovers().values()] == cuts
+
+
+@pytest.mark.parametrize(("longest_s", "is_required"), [(None, True), (10, None)])
+def test_a_new_leader_is_required_only_after_two_minutes(longest_s, is_required):
+    (schedule,) = tour_of().failovers(longest_s).values()
+    assert parse(playbooks().of(schedule, "x"), "x").expect.failover is is_required
 
 
 LOSSES = ["disk-lost", {"action": "disk-lost", "with": {"older": "3s"}}]
@@ -99,7 +113,7 @@ def test_a_random_schedule_loses_a_disk_only_after_all_other_faults(others):
         if last.action.action == "disk-lost":
             losses += 1
             assert all(strike.action.at + strike.for_s <= last.action.at + 0.11 for strike in earlier)
-            assert near([last], Random(seed)) == [last.but(at=0)]
+            assert Limits(NODES, NO_LIMIT, FaultSpace()).repeated([last], None) == [last.but(at=0)]
     assert losses > 5
 
 

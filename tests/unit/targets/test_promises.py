@@ -284,3 +284,10 @@ def test_a_loss_is_not_excused_if_a_search_of_the_time_before_it_was_cut_short(j
     lossy = register("put a 1, put b 9.3, get b 9.5, get a 15, final a 50")
     other = [replace(each, key="l") for each in register("put c 2, put d 9.4, get d 9.6, get c 16, final c 51")]
     assert judged("durability: 1s", lossy + other, healed_s=40)[1].checks[0].result == expected
+
+
+def test_a_stale_read_is_found_at_its_time_in_the_run(judged):
+    operations = [at(5, "put", "old"), at(6, "put", "new"), at(8, "get", "old"), at(20, "final", "new")]
+    _, verdict = judged("consistency: linearizable", operations)
+    (check,) = (check for check in verdict.checks if check.name == "consistency")
+    assert check.found_at == [(8.0, 1)]

@@ -16,7 +16,8 @@ from chaos.commands import registry
 from docs import generate_reference
 from tests.helpers.places import DOCS, ROOT
 
-PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *sorted(DOCS.rglob("*.md"))]
+BESIDE_THE_CODE = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "cluster/README.md")
+PAGES = [*(ROOT / name for name in BESIDE_THE_CODE), *sorted(DOCS.rglob("*.md"))]
 RESULTS = {"runs"}
 """Folders that commands write to: what is in them here is nobody's to name."""
 FOLDERS = {path.name for path in ROOT.iterdir() if path.is_dir() and not path.name.startswith(".")} - RESULTS

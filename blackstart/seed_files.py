@@ -17,7 +17,7 @@ def packed(source: str | Path, table: str = "") -> dict[str, Any]:
     files = sorted(filter(Path.is_file, path.rglob("*"))) if path.is_dir() else [path]
     try:
         if sum(file.stat().st_size for file in files) > BYTES_MAX:
-            raise InputError(f"{source} is larger than {BYTES_MAX >> 20} MiB", hint="Use blackstart import.")
+            raise InputError(f"{source} is larger than {BYTES_MAX >> 20} MiB", hint="Use blackstart cluster import.")
         return {"table": table, "files": {str(file): b64encode(file.read_bytes()).decode() for file in files}}
     except OSError as error:
         raise InputError(f"{error.filename}: {error.strerror}", hint=f"Paths are relative to {Path.cwd()}.") from error

@@ -246,7 +246,7 @@ class Database:
 
     def seed(self, *definitions: str | Path, items: Mapping[str, str | Path] | None = None) -> list[str]:
         """Create tables from CloudFormation or SAM templates or the output of ``describe-table``. ``items`` names, by
-        table, a file or directory that ``blackstart import`` reads. Returns the names of all tables."""
+        table, a file or directory that ``blackstart cluster import`` reads. Returns the names of all tables."""
         seeds = [*map(packed, definitions), *(packed(source, table) for table, source in (items or {}).items())]
         told = self.ask("POST", "seed", seeds)
         for warning in told["warnings"]:

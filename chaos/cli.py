@@ -5,9 +5,8 @@ from __future__ import annotations
 import gc
 import importlib
 import sys
-from collections.abc import Sequence
-from functools import cache
-from itertools import groupby
+from collections.abc import Callable, Sequence
+from functools import cache, partial
 from types import ModuleType
 from typing import Annotated, Any
 
@@ -15,9 +14,11 @@ import typer
 from typer.core import TyperCommand, TyperGroup
 
 from blackstart.errors import ExitCode, InputError, Interrupted, PlatformError
+from chaos.commands.help import WIDTH_MAX, write_command, write_options, write_overview
 from chaos.commands.registry import commands
 from chaos.exits import exit_code_of
 
+PROGRAM = "blackstart"
 DESCRIPTION = (
     "Break your system on purpose, and prove what survived: "
     "game days, continuous canaries, and dashboards of customer-facing alarms."
@@ -25,25 +26,23 @@ DESCRIPTION = (
 
 
 class LazyGroup(TyperGroup):
-    """A group whose commands are imported when they are called, not when they are listed."""
+    """A group whose registered commands are imported when they are called, not when they are listed.
+
+    ``blackstart`` has all of them, and a command such as ``cluster`` those whose parent it is.
+    """
 
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
-        for name, command in commands().items():
-            self.commands[name] = TyperCommand(name=name, help=command.help, rich_help_panel=command.section)
-
-    def list_commands(self, ctx: Any) -> list[str]:
-        return list(commands())
+        self.registered = [name for name, command in commands().items() if self.name in (PROGRAM, command.parent)]
+        for name in self.registered:
+            self.commands[name] = TyperCommand(name=name, help=commands()[name].help)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        name, placeholder, rest = super().resolve_command(ctx, args)
-        if placeholder is None or name is None:
-            return name, placeholder, rest
-        return name, with_bare_switches(load_command(name), ctx), rest
+        name, command, rest = super().resolve_command(ctx, args)
+        return name, load_command(name) if name in self.registered else command, rest
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        with_bare_switches(self, ctx)
-        super().format_help(ctx, formatter)
+        write_overview(formatter, DESCRIPTION, commands(), is_complete=False)
 
     def invoke(self, ctx: Any) -> Any:
         """Convert Ctrl-C to :class:`Interrupted`, however this release of typer handles it."""
@@ -53,14 +52,11 @@ class LazyGroup(TyperGroup):
             raise Interrupted("interrupted") from interrupt
 
 
-def with_bare_switches(command: Any, ctx: Any) -> Any:
-    """Hide the value placeholder of flags in a command's help: newer releases of typer show ``--json <bool>``."""
-    for option in command.get_params(ctx):
-        if getattr(option, "is_flag", False):
-            option.metavar = ""
-    for subcommand in getattr(command, "commands", {}).values():
-        with_bare_switches(subcommand, ctx)
-    return command
+def subcommands(command: Any) -> dict[str, Any]:
+    """Those of a group, all imported."""
+    registered = getattr(command, "registered", ())
+    listed = getattr(command, "commands", {})
+    return {name: load_command(name) if name in registered else one for name, one in listed.items()}
 
 
 @cache
@@ -89,16 +85,38 @@ def load_command(name: str) -> Any:
         raise PlatformError(f"the command '{name}' cannot be loaded: {error}", hint=hint) from error
     command = typer.main.get_command(application)
     command.name = name
+    if any(other.parent == name for other in commands().values()):
+        command = LazyGroup(name=name, help=command.help, commands=subcommands(command))
+    _give_help(command, f"{registered.parent} {name}".lstrip(), registered.examples)
     return command
+
+
+def _give_help(command: Any, path: str, examples: Sequence[str]) -> None:
+    """A group shows no examples: its commands do."""
+    listed = getattr(command, "commands", {})
+    own = [example for example in examples if f"{example} ".startswith(f"{path} ") and not listed]
+    command.format_help = lambda ctx, formatter: write_command(formatter, ctx, command, own)
+    if listed:
+        command.parse_args = partial(_help_without_arguments, command.parse_args)
+    for name, subcommand in listed.items():
+        _give_help(subcommand, f"{path} {name}", examples)
+
+
+def _help_without_arguments(parse: Callable[[Any, list[str]], Any], ctx: Any, args: list[str]) -> Any:
+    """Each release of typer does that in another way."""
+    if not args and not ctx.resilient_parsing:
+        typer.echo(ctx.get_help(), err=True)
+        raise typer.Exit(ExitCode.INPUT)
+    return parse(ctx, args)
 
 
 app = typer.Typer(
     cls=LazyGroup,
-    name="blackstart",
+    name=PROGRAM,
     help=DESCRIPTION,
     no_args_is_help=False,
     pretty_exceptions_enable=False,
-    context_settings={"help_option_names": ["-h", "--help"]},
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": WIDTH_MAX},
 )
 
 
@@ -110,26 +128,34 @@ def show_version(wanted: bool) -> None:
         raise typer.Exit
 
 
+def show_all_commands(ctx: typer.Context, wanted: bool) -> None:
+    if wanted:
+        formatter = ctx.make_formatter()
+        write_overview(formatter, DESCRIPTION, commands(), is_complete=True)
+        write_options(formatter, ctx.command)
+        typer.echo(formatter.getvalue().rstrip())
+        raise typer.Exit
+
+
 @app.callback(invoke_without_command=True)
 def root(
     ctx: typer.Context,
     version: Annotated[
         bool, typer.Option("--version", callback=show_version, is_eager=True, help="Print the version.")
     ] = False,
+    help_all: Annotated[
+        bool, typer.Option("--help-all", callback=show_all_commands, is_eager=True, help="List all commands.")
+    ] = False,
 ) -> None:
     """List the commands if none is given."""
     if ctx.invoked_subcommand is None:
-        lines = [ctx.get_usage()]
-        for section, listed in groupby(commands().items(), key=lambda item: item[1].section):
-            lines += ["", f"{section}:"]
-            lines += [f"  {name:<12}{command.help}" for name, command in listed]
-        typer.echo("\n".join(lines), err=True)
+        typer.echo(ctx.get_help(), err=True)
         raise typer.Exit(ExitCode.INPUT)
 
 
 def run(argv: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit code."""
-    return exit_code_of(lambda: app(args=argv, prog_name="blackstart", standalone_mode=False))
+    return exit_code_of(lambda: app(args=argv, prog_name=PROGRAM, standalone_mode=False))
 
 
 def main() -> None:

@@ -36,7 +36,6 @@ def explain(error: BaseException) -> int:
         format_message = getattr(error, "format_message", None)
         text = format_message() if callable(format_message) else str(error)
         usage = getattr(error, "ctx", None)
-        # No text: a group was called without a command and has already printed its help.
         if usage is not None and text:
             print(usage.get_usage(), file=sys.stderr)
         if text:

@@ -31,7 +31,7 @@ paths:
           content: {application/json: {schema: {type: object, properties: {started: {type: array, items: {type: string}}}}}}
   /archive/names/{prefix}:
     get:
-      summary: The names of the archived objects below a prefix, for `blackstart scrub`
+      summary: The names of the archived objects below a prefix, for `blackstart cluster scrub`
       parameters: [{name: prefix, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -40,7 +40,7 @@ paths:
         "400": {$ref: "#/components/responses/Refused"}
   /archive/objects/{name}:
     get:
-      summary: An archived object, for `blackstart scrub`
+      summary: An archived object, for `blackstart cluster scrub`
       parameters: [{name: name, in: path, required: true, schema: {type: string}}]
       responses:
         "200":

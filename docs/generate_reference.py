@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from blackstart.excuses import Excuse
-from chaos.cli import load_command
+from chaos.cli import load_command, subcommands
 from chaos.commands import registry
+from chaos.commands.help import default_of, description_of, usage_of
 from chaos.commands.schema import SchemaKind, field_tables
 from chaos.playbook import reference
 from chaos.playbook.catalogue import catalogue
@@ -30,10 +31,9 @@ def pages() -> dict[str, str]:
         ("rules", "Rules file", "monitoring/alarm-rules.md", field_tables(SchemaKind.RULES).values()),
         ("notify", "Notify file", "monitoring/notifying.md", field_tables(SchemaKind.NOTIFY).values()),
     ]
-    commands = [
-        block for name in registry.commands() for block in command_blocks(f"blackstart {name}", load_command(name))
-    ]
-    contents = [f"- [{name}](#blackstart-{name}): {entry.help}" for name, entry in registry.commands().items()]
+    listed = {name: entry for name, entry in registry.commands().items() if not entry.parent}
+    commands = [block for name in listed for block in command_blocks(f"blackstart {name}", load_command(name))]
+    contents = [f"- [{name}](#blackstart-{name}): {entry.help}" for name, entry in listed.items()]
     legend = ["`...` marks an argument or option that can be repeated. See also the [exit codes](exit-codes.md)."]
     result = {"commands.md": page("Commands", [legend, contents, *commands])}
     result["excuses.md"] = page("Excuses", excuse_blocks())
@@ -95,37 +95,14 @@ def command_blocks(path: str, command: Any) -> Iterator[list[str]]:
     rows = [parameter_row(parameter) for parameter in command.params if not getattr(parameter, "hidden", False)]
     if rows:
         yield ["| Argument or option | Default | Description |", "| --- | --- | --- |", *rows]
-    for name, subcommand in getattr(command, "commands", {}).items():
+    for name, subcommand in subcommands(command).items():
         if not subcommand.hidden:
             yield from command_blocks(f"{path} {name}", subcommand)
 
 
 def parameter_row(parameter: Any) -> str:
-    """Built from the declaration, because the formatting of ``--help`` differs between versions of Typer."""
-    if parameter.param_type_name == "argument":
-        usage = parameter.metavar or parameter.name.upper()
-    else:
-        usage = ", ".join([*parameter.opts, *parameter.secondary_opts])
-        if not parameter.is_flag:
-            usage += f" {parameter.metavar or 'VALUE'}"
-    description = parameter.help or ""
-    value_type = getattr(parameter, "type_descriptor", None) or parameter.type  # the latter in older versions of Typer
-    if choices := getattr(value_type, "choices", ()):
-        description += f" One of {', '.join(f'`{choice}`' for choice in choices)}."
-    if parameter.multiple or (parameter.nargs == -1 and not parameter.metavar):
-        usage += " ..."
-    cells = (f"`{usage}`", default_of(parameter), " ".join(description.split()))
+    cells = (f"`{usage_of(parameter)}`", default_of(parameter), description_of(parameter))
     return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |"
-
-
-def default_of(parameter: Any) -> str:
-    if parameter.required:
-        return "required"
-    if isinstance(parameter.show_default, str):
-        return parameter.show_default
-    if not parameter.show_default or parameter.default is False or parameter.default in (None, "", [], ()):
-        return ""
-    return "on" if parameter.default is True else f"`{parameter.default}`"
 
 
 def main() -> None:

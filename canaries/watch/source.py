@@ -50,7 +50,7 @@ class SecondSource(Strict):
     routers: Literal[True] | Annotated[list[SourceUrl], Field(min_length=1, max_length=100)] | None = Field(
         default=None, description="true for the routers of the watched cluster, or the URLs of their metrics"
     )
-    histories: str | None = Field(default=None, description="the --out of blackstart load, or one of its runs")
+    histories: str | None = Field(default=None, description="the --out of blackstart cluster load, or one of its runs")
     from_places: Literal[True] | None = Field(default=None, description="the sum of the places' sources of this name")
     alarms: bool = Field(default=False, description="whether its errors page: for each table or route, and for all")
     no_traffic: Annotated[Seconds, Field(ge=1)] | None = Field(

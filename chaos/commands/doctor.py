@@ -53,7 +53,7 @@ def python() -> Iterator[Diagnosis]:
     yield Diagnosis("Python 3.11 or newer", sys.version_info >= (3, 11), version, fix=fix)
     absent = [name for name in LOAD if importlib.util.find_spec(name) is None]
     found = (
-        f"missing: {', '.join(absent)}; for --runtime local, and for 'blackstart load' without Docker"
+        f"missing: {', '.join(absent)}; for --runtime local, and for 'blackstart cluster load' without Docker"
         if absent
         else "installed"
     )

@@ -19,7 +19,7 @@ OWN_SYSTEM = "For a system of your own, name its Compose file, or add --targets 
 
 
 def _of_database(*names: str, help: str, **settings: Any) -> Any:
-    return typer.Option(*names, help=f"Simulator: {help}", **settings)
+    return typer.Option(*names, help=f"Simulator: {help}", rich_help_panel="Simulator", **settings)
 
 
 def _not_for_the_simulator(seed: int | None) -> InputError:

@@ -25,7 +25,7 @@ from chaos.nemesis.one_fault import by_hand, one_action_playbook, options_in
 from chaos.planning.guard import BeyondBudget
 from reports.phrases import counted
 
-app = typer.Typer(add_completion=False, no_args_is_help=False, help="List, inject and heal ad hoc faults.")
+app = typer.Typer(add_completion=False, help="List, inject and heal ad hoc faults.")
 OR_UNSAFE = "Active faults count too (blackstart fault list). Choose fewer targets, or use --unsafe."
 
 

@@ -96,7 +96,9 @@ def run(
     out: Annotated[Path, typer.Option(help="Where the run's directory goes.")] = Path("runs"),
     as_json: JsonOption = False,
     dry: DryOption = False,
-    plant: Annotated[str | None, typer.Option(help="Run with a seeded bug; blackstart plants lists them.")] = None,
+    plant: Annotated[
+        str | None, typer.Option(help="Run with a seeded bug; blackstart cluster plants lists them.")
+    ] = None,
     no_human: Annotated[bool, typer.Option("--no-human", help="Never prompt for input.")] = False,
     keep: Annotated[bool, typer.Option("--keep", help="Leave the cluster up at the end.")] = False,
     notify: NotifyOption = None,

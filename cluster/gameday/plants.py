@@ -35,7 +35,7 @@ class Plant(NamedTuple):
     """The directory from which nodes load the module."""
 
     def to_json(self) -> dict[str, Any]:
-        """The seeded bug's fields, as ``blackstart plants --json`` prints them."""
+        """The seeded bug's fields, as ``blackstart cluster plants --json`` prints them."""
         return {field: getattr(self, field) for field in FIELDS}
 
 

@@ -30,8 +30,8 @@ def unknown_options(text):
             if name not in registry.commands():
                 continue
             command = cli.load_command(name)
-            while words and words[0] in getattr(command, "commands", {}):
-                command = command.commands[words.pop(0)]
+            while words and words[0] in cli.subcommands(command):
+                command = cli.subcommands(command)[words.pop(0)]
             if command.context_settings.get("ignore_unknown_options"):
                 continue  # they are passed on to another program
             known = {option for parameter in command.params for option in (*parameter.opts, *parameter.secondary_opts)}

@@ -33,9 +33,7 @@ from chaos.commands.watching.rules import LocatedRules
 from reports.phrases import counted, listed
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"
-app = typer.Typer(
-    add_completion=False, no_args_is_help=False, help="Test alarm rules, export to Prometheus, show error budgets."
-)
+app = typer.Typer(add_completion=False, help="Test alarm rules, export to Prometheus, show error budgets.")
 
 
 @app.callback()

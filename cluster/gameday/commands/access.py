@@ -1,4 +1,4 @@
-"""``blackstart access``: users, their access keys and policies, and the keys of encrypted tables."""
+"""``blackstart cluster access``: users, their access keys and policies, and the keys of encrypted tables."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ RESULTS = {
     "enable-key": "is enabled",
 }
 
-app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage users, policies and encryption keys.")
+app = typer.Typer(add_completion=False, help="Manage users, policies and encryption keys.")
 
 User = Annotated[str, typer.Argument(help="NAME, or ACCOUNT/NAME for a user of another account than the cluster's.")]
 Region = Annotated[str | None, typer.Option(help="The region to manage; by default the first.")]
@@ -66,7 +66,7 @@ def change(cluster: str | None, region: str | None, force: bool, as_json: bool, 
     subject = answer.get("user") or answer["key"]
     if not answer["changed"] and request["action"].startswith("delete-"):
         missing = f"has no {request['name']}" if "name" in request else "does not exist"
-        raise InputError(f"{made.id}: {subject} {missing}", hint="blackstart access show lists what there is.")
+        raise InputError(f"{made.id}: {subject} {missing}", hint="blackstart cluster access show lists what there is.")
     if as_json:
         print(json.dumps({"schema": 1, "cluster": made.id, **answer}))
     else:

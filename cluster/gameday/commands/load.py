@@ -1,4 +1,4 @@
-"""``blackstart load``: drive recorded load at a running cluster, or at any DynamoDB endpoint."""
+"""``blackstart cluster load``: drive recorded load at a running cluster, or at any DynamoDB endpoint."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart plants``: the seeded bugs, and which check catches each."""
+"""``blackstart cluster plants``: the seeded bugs, and which check catches each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart scrub``: read every disk, compare each replica with its peers and the archive, repair differences."""
+"""``blackstart cluster scrub``: read every disk, compare each replica with its peers and the archive, repair it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart stream tail TABLE``: a table's changes as they happen."""
+"""``blackstart cluster stream tail TABLE``: a table's changes as they happen."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from cluster.gameday.commands.ownership import chosen
 from cluster.gameday.evidence.stream import calls_to
 from loadgen.dynamodb.streams.consumer import Call, CallRefused, Consumer, Json, ask
 
-app = typer.Typer(add_completion=False, no_args_is_help=True)
+app = typer.Typer(add_completion=False)
 
 POLL_S = 0.25
 ROUNDS_UNANSWERED_MAX = 120

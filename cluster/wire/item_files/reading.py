@@ -132,7 +132,7 @@ def _lines(stream: io.BufferedReader, encoding: str) -> Iterator[str]:
     except UnicodeError as error:
         raise UnreadableFile(
             f"it is not {encoding or 'UTF-8'} text: save it as UTF-8 (in Excel: CSV UTF-8). "
-            "Only `blackstart import` reads other encodings, with --encoding (Excel's is mostly cp1252)"
+            "Only `blackstart cluster import` reads other encodings, with --encoding (Excel's is mostly cp1252)"
         ) from error
 
 

@@ -57,7 +57,7 @@ class Guarded(Scene):
         await node.run()
 
     def access(self, action: str, **request: str) -> Body:
-        """What ``blackstart access`` does."""
+        """What ``blackstart cluster access`` does."""
         for zone in "abc" * 10:
             try:
                 return self.sim.call(f"autoadmin-{zone}", "access", {"action": action, **request}, 8)

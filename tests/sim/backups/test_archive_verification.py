@@ -58,6 +58,6 @@ def test_a_lost_segment_makes_the_check_overdue(scene):
     assert not checks(scene)[0]["overdue"]
     scene.store.remove(scene.objects("/orders/", ".log")[0])
     scene.until(lambda: checks(scene)[0]["overdue"])
-    assert ".log is gone; run blackstart scrub" in list(checks_of({"archive": checks(scene)[0]}))[-1]
+    assert ".log is gone; run blackstart cluster scrub" in list(checks_of({"archive": checks(scene)[0]}))[-1]
     lines = scraped(map(NodeMetrics, storage(scene))).decode().splitlines()
     assert sorted(line[-1] for line in lines if line.startswith("blackstart_scrub_overdue")) == ["0", "0", "1"]

@@ -6,6 +6,7 @@ import gc
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from chaos import cli, exits
+from chaos.commands.registry import commands
 from tests.helpers.places import ROOT
 
 
@@ -88,11 +90,55 @@ def test_a_dry_run_as_json_is_the_plan(capfd: pytest.CaptureFixture[str]) -> Non
 
 
 @pytest.mark.parametrize("argv", [[], ["--help"]])
-def test_commands_are_listed_by_section(argv: list[str], capfd: pytest.CaptureFixture[str]) -> None:
+def test_the_common_commands_fit_on_one_screen(argv, capfd, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
     cli.run(argv)
-    text = "".join(capfd.readouterr()).partition("Game days")[2]
-    order = ["recheck", "Canaries, alarms", "dashboard ", "Finding weaknesses", "schema", "Blackstart's data", "plants"]
+    text = "".join(capfd.readouterr())
+    assert (len(text.splitlines()) <= 24, max(map(len, text.splitlines())) <= 80) == (True, True), text
+    order = ["Game days:", "audit ", "Continuous canaries:", "Dashboards of", "cluster ", "--help-all"]
     assert sorted(order, key=text.index) == order
+
+
+def test_every_command_is_listed_one_step_away(capfd):
+    cli.run(["--help-all"])
+    listed = capfd.readouterr().out
+    cli.run(["cluster", "--help"])
+    under_cluster = capfd.readouterr().out
+    for name, command in commands().items():
+        assert (f"\n  {name} " in listed, f"\n  {name} " in under_cluster) == (not command.parent, bool(command.parent))
+
+
+@pytest.mark.parametrize("path", [["plants"], ["cluster", "plants"]])
+def test_a_command_that_has_moved_keeps_its_released_spelling_without_a_warning(path, capfd):
+    assert cli.run([*path, "--json"]) == 0
+    out, err = capfd.readouterr()
+    assert ("no-fsync" in out, err) == (True, "")
+
+
+def leaves(path, command):
+    if not cli.subcommands(command):
+        yield path, command
+    for name, subcommand in cli.subcommands(command).items():
+        yield from leaves([*path, name], subcommand)
+
+
+@pytest.mark.parametrize("name", [name for name, command in commands().items() if not command.parent])
+def test_every_commands_help_has_an_example_that_it_accepts(name, capfd, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "experiment.json").touch()
+    for path, command in leaves([name], cli.load_command(name)):
+        assert cli.run([*path, "--help"]) == 0
+        section = capfd.readouterr().out.partition("\nExample")[2].partition("\n\n")[0]
+        examples = [shlex.split(line)[1 + len(path) :] for line in section.splitlines()[1:]]
+        assert examples, path
+        for words in examples:
+            command.make_context(path[-1], words)  # parses them, and runs nothing
+
+
+def test_the_options_of_the_examples_come_first(capfd):
+    cli.run(["run", "--help"])
+    common, _, more = capfd.readouterr().out.partition("\nOptions:")[2].partition("More options:")
+    assert ("--targets FILE" in common, "--plant" in common, "--plant" in more) == (True, False, True)
 
 
 def test_a_group_without_a_command_is_answered_with_its_help(capfd: pytest.CaptureFixture[str]) -> None:

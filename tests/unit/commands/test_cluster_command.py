@@ -105,8 +105,13 @@ def test_status_names_a_failing_archive_and_a_table_that_is_being_restored() -> 
     [
         (100, "", ""),
         (None, "put x: AccessDenied", ""),
-        (40, "", "only 40 of 512 MiB free. 'blackstart backup delete' makes room"),
-        (32, "", "only 32 of 512 MiB free, and is full: backups, exports and imports fail. 'blackstart backup delete'"),
+        (40, "", "only 40 of 512 MiB free. 'blackstart cluster backup delete' makes room"),
+        (
+            32,
+            "",
+            "only 32 of 512 MiB free, and is full: backups, exports and imports fail. "
+            "'blackstart cluster backup delete'",
+        ),
         (None, "put x: InsufficientStorage: no", "the archive is full: backups, exports and imports fail. 'blackstart"),
     ],
 )

@@ -1,4 +1,4 @@
-"""``blackstart scrub``: what it prints and how it ends, over a stand-in for a cluster."""
+"""``blackstart cluster scrub``: what it prints and how it ends, over a stand-in for a cluster."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ def test_the_database_is_gone_and_every_command_of_the_platform_loads(without_da
 
 def test_help_lists_only_what_is_there(blackstart):
     listed, _ = blackstart.start("--help").communicate()
-    assert ("audit" in listed, "scrub" in listed) == (True, False)
+    assert ("audit" in listed, "cluster " in listed) == (True, False)
 
 
 def test_check_finds_a_stale_read(blackstart, tmp_path):

@@ -1,4 +1,4 @@
-"""``blackstart load``: from flags to recorded load and back, and what happens to it when its controller goes."""
+"""``blackstart cluster load``: from flags to recorded load and back, and what happens when its controller goes."""
 
 from __future__ import annotations
 

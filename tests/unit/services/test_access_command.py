@@ -1,4 +1,4 @@
-"""``blackstart access`` and boto3 on an embedded cluster, with the policy of ``docs/database/access.md``."""
+"""``blackstart cluster access`` and boto3 on an embedded cluster, with the policy of ``docs/database/access.md``."""
 
 from __future__ import annotations
 

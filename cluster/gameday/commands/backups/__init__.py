@@ -1,1 +1,1 @@
-"""``blackstart backup | restore | export | import``: clients of the API, with progress."""
+"""``blackstart cluster backup | restore | export | import``: clients of the API, with progress."""

@@ -1,4 +1,4 @@
-"""``blackstart backup``: on-demand backups and point-in-time recovery settings."""
+"""``blackstart cluster backup``: on-demand backups and point-in-time recovery settings."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from cluster.gameday.commands.ownership import attach_to_change, chosen
 from cluster.runtime import attach
 from reports.phrases import counted
 
-app = typer.Typer(add_completion=False, no_args_is_help=True, help="Manage backups; see also 'blackstart restore'.")
+app = typer.Typer(add_completion=False, help="Manage backups; see also 'blackstart cluster restore'.")
 
 
 def _available(api: ApiClient, table: str, arn: str) -> Json:
@@ -31,7 +31,11 @@ def _available(api: ApiClient, table: str, arn: str) -> Json:
     )
     if PROGRESS in shown:
         problem = shown[PROGRESS]["Problem"]
-        hint = "blackstart backup list shows them." if problem == NO_ROOM else "blackstart scrub checks the archive."
+        hint = (
+            "blackstart cluster backup list shows them."
+            if problem == NO_ROOM
+            else "blackstart cluster scrub checks the archive."
+        )
         raise PlatformError(f"the backup failed: {problem}", hint=hint)
     return shown
 
@@ -67,7 +71,7 @@ def list_(
     rows = [("table", "backup", "id", "as of", "size", "status"), *map(_row, found)]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     text = "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
-    tell(api, as_json, text if found else "no backups; blackstart backup create TABLE makes one", backups=found)
+    tell(api, as_json, text if found else "no backups; blackstart cluster backup create TABLE makes one", backups=found)
 
 
 def _row(backup: Json) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""``blackstart bucket``: files for an application's own ImportTable, and those of its ExportTableToPointInTime."""
+"""``blackstart cluster bucket``: the files of an application's own ImportTable and ExportTableToPointInTime."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ FILE_BYTES_MAX = 15 << 20
 Inside = Annotated[str, typer.Argument(metavar="BUCKET[/FOLDER]", help="The location that the application uses.")]
 AccountOption = Annotated[str, typer.Option(help="The 12-digit account id in table ARNs.")]
 
-app = typer.Typer(add_completion=False, no_args_is_help=True)
+app = typer.Typer(add_completion=False)
 
 
 @app.callback()
@@ -53,7 +53,7 @@ def put(
             _checked(str(folder / path.relative_to(root if root.is_dir() else root.parent))): path for path in paths
         }
         if large := [path for path in paths if path.stat().st_size > FILE_BYTES_MAX]:
-            hint = "Split it, or use blackstart import, which takes any size."
+            hint = "Split it, or use blackstart cluster import, which takes any size."
             raise InputError(f"{large[0]} has more than {FILE_BYTES_MAX >> 20} MiB", hint=hint)
         for number, (key, path) in enumerate(files.items(), 1):
             line.update(f"copying file {number}/{len(files)}")

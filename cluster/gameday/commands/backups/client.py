@@ -25,9 +25,9 @@ TIMES = "'10m ago', 14:05:30 (today) or 2026-01-31T14:05:30Z; without a zone, lo
 LOOK_S = 0.2
 SILENCE_S = 30.0
 HINTS = {
-    "PointInTimeRecoveryUnavailableException": "blackstart backup recovery TABLE --on switches it on from now.",
+    "PointInTimeRecoveryUnavailableException": "blackstart cluster backup recovery TABLE --on switches it on from now.",
     "TableAlreadyExistsException": "A restore makes a new table: give it another name, or delete that one.",
-    "InvalidExportTimeException": "blackstart backup recovery TABLE shows which times there are.",
+    "InvalidExportTimeException": "blackstart cluster backup recovery TABLE shows which times there are.",
 }
 
 
@@ -97,7 +97,7 @@ class ApiClient:
         """The one backup of a table with this name, id or ARN."""
         found = [one for one in self.backups(table) if named in (one["BackupName"], one["BackupArn"], id_of(one))]
         if len(found) != 1:
-            hint = f"blackstart backup list {table} shows their ids; give one of those."
+            hint = f"blackstart cluster backup list {table} shows their ids; give one of those."
             raise InputError(f"table {table} has {len(found) or 'no'} backups called {named}", hint=hint)
         return found[0]
 

@@ -1,4 +1,4 @@
-"""``blackstart export``: the cluster writes the files, and they are moved to a directory or a bucket."""
+"""``blackstart cluster export``: the cluster writes the files, and they are moved to a directory or a bucket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart import``: files are validated on the client, so that invalid input creates no table."""
+"""``blackstart cluster import``: files are validated on the client, so that invalid input creates no table."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``blackstart restore``: restore a backup or a point in time to a new table."""
+"""``blackstart cluster restore``: restore a backup or a point in time to a new table."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def restore(
         raise PlatformError(gone.message, hint="Try another time, or a backup.") from gone
     summary = begun["TableDescription"]["RestoreSummary"] | {"RestoreInProgress": False}
     said = f"{new} is {'back' if new == table else table} as of {when(summary['RestoreDateTime'])}"
-    lacks = f"It has no stream, time to live or point-in-time recovery (blackstart backup recovery {new} --on)."
+    lacks = f"It has no stream, time to live or point-in-time recovery (blackstart cluster backup recovery {new} --on)."
     tell(api, as_json, f"{said}\n{lacks}", table=shown | {"RestoreSummary": summary})
 
 
@@ -79,7 +79,7 @@ def _to_point_in_time(api: ApiClient, table: str, body: Json) -> Json:
         wanted_s = body["RestoreDateTime"] or math.inf  # a later backup would have the damage
         last = [found[0], *(it for it in found if it["BackupCreationDateTime"] <= wanted_s)][-1]
         hint = f"--backup {id_of(last)} takes {last['BackupName']}, as of {when(last['BackupCreationDateTime'])}."
-        raise InputError(refused.message, hint=f"{hint} blackstart backup list {table} shows all.") from refused
+        raise InputError(refused.message, hint=f"{hint} blackstart cluster backup list {table} shows all.") from refused
 
 
 def _is_deleted(api: ApiClient, table: str) -> bool:
@@ -96,7 +96,7 @@ def _is_deleted(api: ApiClient, table: str) -> bool:
 
 def _last_backup(api: ApiClient, table: str, at_s: float | None) -> Json:
     found = [backup for backup in api.backups(table) if backup["BackupType"] == "SYSTEM"]
-    hint = "blackstart backup list shows what there is, and --backup takes it."
+    hint = "blackstart cluster backup list shows what there is, and --backup takes it."
     if not found:
         raise InputError(f"there is no table {table}, and none was deleted with point-in-time recovery on", hint=hint)
     if at_s is not None:

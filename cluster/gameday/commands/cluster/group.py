@@ -17,7 +17,7 @@ from cluster.gameday.commands.cluster import deploy, disks, drains, formats, gro
 from cluster.gameday.commands.ownership import ClusterId
 from cluster.gameday.supervisor.process import end_keeper
 
-app = typer.Typer(add_completion=False, no_args_is_help=True, help="Start, inspect and stop a cluster.")
+app = typer.Typer(add_completion=False, help="Start, inspect and stop a cluster.")
 
 
 def list_all(as_json: AsJson = False) -> None:

@@ -36,7 +36,7 @@ WORKERS = 12
 LOW_SPACE = 0.1
 """The free share of the archive's disk below which the status warns."""
 REFUSED = "backups, exports and imports fail"
-MAKING_ROOM = "'blackstart backup delete' makes room at once, and deleting a table does after 26 hours."
+MAKING_ROOM = "'blackstart cluster backup delete' makes room at once, and deleting a table does after 26 hours."
 LARGER_DISK = "Its disk cannot grow: a larger one (disks.archive) needs a new cluster."
 
 FIGURES = (
@@ -304,7 +304,8 @@ def checks_of(checks: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
         yield f"  verified in the background: {', '.join(f'{name} {age}' for name, age in ages.items())}"
     for name, it in checks.items():
         if it["overdue"] or it["problem"]:
-            yield f"  [yellow]check of its {name}: {escape(it['problem'] or 'overdue')}; run blackstart scrub[/]"
+            problem = escape(it["problem"] or "overdue")
+            yield f"  [yellow]check of its {name}: {problem}; run blackstart cluster scrub[/]"
 
 
 def who_leads(rows: list[dict[str, Any]], parts: Sequence[dict[str, Any]] = ()) -> str:

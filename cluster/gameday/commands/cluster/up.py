@@ -48,7 +48,9 @@ def up(
     runtime: Annotated[
         str | None, typer.Option(help="docker, local, kubernetes or embedded; by default the first that works here.")
     ] = None,
-    plant: Annotated[str | None, typer.Option(help="Start with this seeded bug (see 'blackstart plants').")] = None,
+    plant: Annotated[
+        str | None, typer.Option(help="Start with this seeded bug (see 'blackstart cluster plants').")
+    ] = None,
     data: DataOption = None,
     anybody: AnybodyOption = False,
     observe: Annotated[

@@ -1,4 +1,4 @@
-"""What ``blackstart access`` asks of the control plane: users, their access keys and policies, and customer keys.
+"""What ``blackstart cluster access`` asks of the control plane: users, access keys, policies and customer keys.
 
 A change is committed, then identity nodes are told, then those who cache their answers. Whoever misses that finds out
 at its next refresh. Every change can be repeated.
@@ -116,7 +116,9 @@ class AccessAdministration:
         def change(catalog: Catalog) -> dict[str, Any]:
             key = catalog.access.keys.get(arn)
             if key is None:
-                raise invalid(f"there is no key {arn}; blackstart access show lists those that tables have named")
+                raise invalid(
+                    f"there is no key {arn}; blackstart cluster access show lists those that tables have named"
+                )
             if bool(key.disabled_at) == disable:
                 return {}
             return {"access": (row_of(CustomerKey(arn, round(state.world.wall(), 3) if disable else 0.0)),)}

@@ -31,7 +31,7 @@ async def parse_files(bench: Workbench, task: ParseFiles) -> dict[str, Any]:
     there, prefix = await bench.store.list(bucket), source.get("S3KeyPrefix") or ""
     names = [name for name in there if name.startswith(f"{bucket}/{prefix}")]
     if not names:
-        problem = f"Nothing in the bucket begins with {prefix!r}. 'blackstart bucket put' copies files there"
+        problem = f"Nothing in the bucket begins with {prefix!r}. 'blackstart cluster bucket put' copies files there"
         raise TaskFailed("S3NoSuchKey" if there else "S3NoSuchBucket", problem)
     options = (task.wanted.get("InputFormatOptions") or {}).get("Csv") or {}
     format = FileFormat(task.wanted["InputFormat"], options.get("Delimiter") or "", options.get("HeaderList") or ())

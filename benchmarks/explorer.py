@@ -1,8 +1,8 @@
 """Core-seconds until the explorer finds each real bug of ``tests/plants/regressions``: the median of three starts.
 
 All bugs that are still to be found are seeded at once, so one search serves them all. A failing scenario counts for a
-bug only if it also fails with that bug alone, and passes with none; those replays are not timed. Its output names bugs by
-the commits that fixed them.
+bug only if it also fails with that bug alone, and passes with none; those replays are not timed. Its output names bugs
+by the commits that fixed them.
 """
 
 from __future__ import annotations

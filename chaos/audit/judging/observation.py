@@ -152,7 +152,7 @@ class Observation:
     stored: Stored = field(default_factory=Stored)
     host: Host = field(default_factory=Host)
     cores: float = 0.0
-    """How many processors the copy and its load have kept busy in a typical second; with several copies, all of them."""
+    """How many processors the copy and its load have kept busy in a typical second; of several copies, all."""
     logs: dict[str, str] = field(default_factory=dict)
     """What each service has printed meanwhile."""
     rates: Mapping[Link, float] = field(default_factory=dict)

@@ -125,11 +125,11 @@ class Excuse(Enum):
         "A check that fails, a quiet host, or a service that the load does not reach.",
     )
     SLOW_RECOVERY = (
-        "What was still down after less than `--recovery` is no finding if another play recovers about as slowly.",
-        "What was down for all of `--recovery`, or another play that recovers at once.",
+        "What was still down after less than `--recovery` is no finding if another run recovers about as slowly.",
+        "What was down for all of `--recovery`, or another run that recovers at once.",
     )
     SEEN_ONCE = (
-        "A hang, an overload or a dependency on a cache that showed in only one of three plays is untested.",
+        "A hang, an overload or a dependency on a cache that showed in only one of three runs is untested.",
         "Lost writes, or a service or route that stayed down, which are findings if seen once.",
     )
     SIDE_BY_SIDE = (
@@ -138,8 +138,8 @@ class Excuse(Enum):
         "Damage to data, or a service that has exited. Any other failure to recover is then untested.",
     )
     RATE_LIMIT = (
-        "If the application answers 429 or refuses the load's login, the play is repeated, at last on a new copy.",
-        "The same in the first play on a new copy, beside lost data, or beside any other error.",
+        "If the application answers 429 or refuses the load's login, the run is repeated, at last on a new copy.",
+        "The same in the first run on a new copy, beside lost data, or beside any other error.",
     )
     DISPOSABLE_FILES = (
         "Logs, caches, static and temporary files may lie outside a volume, and need no journey to judge their loss.",

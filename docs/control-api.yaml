@@ -84,7 +84,7 @@ paths:
           description: The first one first
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/BadAnswerInForce"}}}}
     delete:
-      summary: Answer everything well again
+      summary: Answer everything normally again
       responses:
         "200":
           description: What came of each
@@ -103,7 +103,7 @@ paths:
         "400": {$ref: "#/components/responses/Refused"}
   /api-faults/{id}:
     delete:
-      summary: Answer well again
+      summary: Answer normally again
       parameters: [{$ref: "#/components/parameters/Id"}]
       responses:
         "200": {description: What came of it, content: {application/json: {schema: {$ref: "#/components/schemas/Counts"}}}}

@@ -72,7 +72,7 @@ DOING_TO_OWN_SYSTEM: Final = {
     "tear-down": "The nodes' logs are being stored.",
 }
 ENDINGS: Final = {
-    "mitigated": ("good", "Mitigated", "The load is well again."),
+    "mitigated": ("good", "Mitigated", "The load is healthy again."),
     "expired": ("warn", "Time is up", "What is left of the fault is reverted."),
 }
 """Of a drill."""

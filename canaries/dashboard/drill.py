@@ -47,7 +47,7 @@ def _rules(state: PageState, plan: Plan) -> list[str]:
     settings = plan.extra["drill"]
     if limit := settings.get("limit"):
         rules.append(f"You have {limit} to repair the fault.")
-    rules.append(f"The drill ends once the load has been well again for {span(settings['well_for'])}.")
+    rules.append(f"The drill ends once the load has been healthy again for {span(settings['well_for'])}.")
     rules.append("A repair that loses data fails it.")
     if plan.on_copy:
         rules.append(RECORDED)

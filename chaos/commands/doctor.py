@@ -119,7 +119,7 @@ def cpu_weight() -> Iterator[Diagnosis]:
     why, fix = obstacles.prospect().obstacle or ("", "")
     found = "a run can take one, and does so unless it could slow down your own running system"
     if why:
-        found = f"a busy machine may spoil a run, because {why}" + (f"; {fix}" if fix else "")
+        found = f"a busy machine may invalidate a run, because {why}" + (f"; {fix}" if fix else "")
     yield Diagnosis("CPU weight", not why, found, needed=False, fix=fix)
 
 

@@ -60,7 +60,7 @@ def explore(
         bool, typer.Option("--in-place", help="Break the running system itself, not a private copy.")
     ] = False,
     reset: Annotated[
-        bool, typer.Option("--reset", help="With --in-place: wipe it between plays with explore.reset, and shrink.")
+        bool, typer.Option("--reset", help="With --in-place: wipe it between runs with explore.reset, and shrink.")
     ] = False,
     values: ValuesOption = None,
     journeys: Journeys = None,

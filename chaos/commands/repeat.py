@@ -31,7 +31,7 @@ def repeat(player: Player, playbook: str, seed: int, count: int, *, as_json: boo
                 show_result(play.verdict.verdict, play.verdict.why[:1], console())
                 player.refuse_to_follow(play)
     except (KeyboardInterrupt, Interrupted):
-        stop = Stop("interrupted", f"a person stopped it after {counted(len(plays), 'play')}")
+        stop = Stop("interrupted", f"a person stopped it after {counted(len(plays), 'run')}")
     except Deviation as error:
         stop = Stop("aborted", str(error))
     decision = verdict_on(plays, stop)
@@ -47,7 +47,7 @@ def repeat(player: Player, playbook: str, seed: int, count: int, *, as_json: boo
 def verdict_on(plays: Sequence[Play], stop: Stop | None) -> Decision:
     failed = [play for play in plays if play.verdict.verdict == "failed"]
     passed = [play for play in plays if play.has_passed]
-    total = counted(len(plays), "play")
+    total = counted(len(plays), "run")
     claims = []
     if failed:
         claims.append(Claim("failures", "refuted", f"{len(failed)} of {total} failed", len(failed)))

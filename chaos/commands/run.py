@@ -339,7 +339,7 @@ def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
     met = sum(fault.effect == "confirmed" for fault in verdict.faults)
     may_be_luck = isinstance(game.prepared.subject, ExternalTarget) and not game.playbook.is_drill
     if verdict.verdict == "passed" and met and may_be_luck:
-        luck = f"It met {counted(met, 'fault')} in one play, which can pass by luck: try run --repeat 10, or explore."
+        luck = f"It met {counted(met, 'fault')} in one run, which can pass by luck: try run --repeat 10, or explore."
         verdict = msgspec.structs.replace(verdict, why=[*verdict.why, luck])
     show_ending(_with_lesson(verdict, game.playbook.verify.lesson), game.run, people)
     if verdict.incident is not None:

@@ -157,7 +157,7 @@ def load_text(prepared: Prepared) -> str:
 
 
 def drill_text(playbook: Playbook) -> str:
-    text = f"the fault ends once the load has been well again for {format_duration(playbook.drill_settings.well_for)}"
+    text = f"the fault ends once the load has been healthy for {format_duration(playbook.drill_settings.well_for)}"
     return f"{text}; a run hides this plan" if playbook.is_hidden else text
 
 

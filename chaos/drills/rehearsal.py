@@ -197,7 +197,7 @@ class Rehearsal:
 
         outcome = self._play(proof, prepared, restart_and_solve, verifies=True)
         if outcome.trouble:
-            proof.problem = f"in a second play, {outcome.trouble}"
+            proof.problem = f"in a second run, {outcome.trouble}"
             return
         if not solution:
             return

@@ -26,7 +26,7 @@ from chaos.playbook.survivable import Survivable
 Patience = Annotated[
     Duration,
     Field(
-        description="how long it waits if it would exceed the budget, or has no leader to aim at; after that the run "
+        description="how long it waits if it would exceed the budget, or has no leader to strike; after that the run "
         "is aborted, but a power-off without budget is left out"
     ),
 ]

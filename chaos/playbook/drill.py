@@ -61,7 +61,7 @@ class DrillSpec(Strict):
     """Settings of a drill, which is a playbook whose fault has ``until: mitigated``."""
 
     well_for: Duration = Field(
-        default=30.0, ge=5, le=600, description="how long the load must be well again for the fault to be mitigated"
+        default=30.0, ge=5, le=600, description="how long the load must be healthy again for the fault to be mitigated"
     )
     hidden: bool = Field(default=True, description="keep the plan from the players' page and the terminal")
     briefing: str = Field(default="", max_length=2000, description="what the players read on their page")
@@ -83,4 +83,4 @@ class ResponsePromises(Strict):
     alert: Duration | None = Field(default=None, description="until an alert that pages, or an alarm of the canaries")
     acknowledged: Duration | None = Field(default=None, description="until a player marks it acknowledged")
     cause: Duration | None = Field(default=None, description="until a player marks the cause found")
-    mitigated: Duration | None = Field(default=None, description="until the load is well again")
+    mitigated: Duration | None = Field(default=None, description="until the load is healthy again")

@@ -93,7 +93,7 @@ def _sections(record: Record) -> Iterator[Section]:
         yield Section("playbook", "Playbook", heading, body, "failed")
     if record.inconclusive:
         lines = [f"{Path(play.run).name}: {play.why}" for play in record.inconclusive]
-        heading = f"{counted(len(lines), 'play')} proved nothing"
+        heading = f"{counted(len(lines), 'run')} proved nothing"
         yield list_section("inconclusive", "Inconclusive", heading, lines, "unknown")
     coverage = record.coverage
     heading = f"The search played {counted(coverage.fault_count, 'fault')} of {counted(len(coverage.faults), 'kind')}"

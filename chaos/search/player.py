@@ -117,7 +117,7 @@ class Player:
     def refuse_to_follow(self, play: Play) -> None:
         """Raise :class:`Deviation` if further faults would strike a system that is in trouble, or still has one."""
         if play.verdict.ended != "completed" and not self.environment.starts_afresh:
-            raise Deviation(f"a play did not complete, and the system does not start afresh: see {play.run.report}")
+            raise Deviation(f"a run did not complete, and the system does not start afresh: see {play.run.report}")
 
     def repeat(self, playbook: str, seed: int | None, count: int, begins: Callable[[int], object]) -> Iterator[Play]:
         """Play a playbook as it is, and then with shifted timing. ``begins`` is told the number of each play."""

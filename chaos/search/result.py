@@ -185,11 +185,11 @@ class Violation(msgspec.Struct, kw_only=True):
         if self.recurs is not False:
             return ""
         if self.played:
-            return f"it has not recurred in the last {counted(self.played, 'play')}, so it is rare"
+            return f"it has not recurred in the last {counted(self.played, 'run')}, so it is rare"
         if not self.age:
             return "it has not recurred, so it is rare"
         aged = f"it showed on a copy that had been through {counted(self.age, 'schedule')}"
-        return f"{aged}, and not on a fresh one, so it is rare or needs that age"
+        return f"{aged}, and not on a fresh one, so it is rare or needs the state that has accumulated there"
 
     def cause_in_words(self) -> str:
         if self.cause == "faults":
@@ -199,8 +199,8 @@ class Violation(msgspec.Struct, kw_only=True):
     def evidence_in_words(self) -> str:
         """The counts of the control, or what is missing for one."""
         if not self.pairs_played:
-            return "no play with its faults has been compared with one without"
-        rate = f"it fails in {self.failed} of {counted(self.played, 'play')}"
+            return "no run with its faults has been compared with one without"
+        rate = f"it fails in {self.failed} of {counted(self.played, 'run')}"
         counts = f"{rate}, and in {self.failed_without} of {self.played_without} without any fault"
         if self.pairs_played < self.pairs:
             return f"{counts}, of {self.pairs} each that were planned"
@@ -213,7 +213,7 @@ class Violation(msgspec.Struct, kw_only=True):
         if self.repeats is None:
             return ""
         if self.repeats > REPEATS_MAX:
-            return f"it is too rare for a test: one failure would be likely only in {self.repeats:,} plays"
+            return f"it is too rare for a test: one failure would be likely only in {self.repeats:,} runs"
         return f"play it with --repeat {self.repeats}: while the bug is there, one of them fails 19 times in 20"
 
     def findings(self) -> list[str]:
@@ -281,7 +281,7 @@ class Result(msgspec.Struct, kw_only=True):
             yield Claim(self.violation.kind, "refuted", self.violation.first_why or self.violation.why, evidence=1)
             return
         if self.inconclusive:
-            why = f"{counted(len(self.inconclusive), 'play')} proved nothing: {self.inconclusive[0].why}"
+            why = f"{counted(len(self.inconclusive), 'run')} proved nothing: {self.inconclusive[0].why}"
             yield Claim("plays", "untested", why)
         if coverage.schedules:
             met = listed([counted(coverage.fault_count, "fault"), *coverage.traffic()])

@@ -114,7 +114,7 @@ class Search:
             play.discard()
         self._player.refuse_to_follow(play)
         if self._inconclusive == INCONCLUSIVE_MAX:
-            raise Deviation(f"{INCONCLUSIVE_MAX} plays in a row proved nothing")
+            raise Deviation(f"{INCONCLUSIVE_MAX} runs in a row proved nothing")
 
     @property
     def _has_proved_something(self) -> bool:

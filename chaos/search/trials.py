@@ -94,7 +94,7 @@ class Trials:
     def _conclusive(self, schedule: Schedule, step: str, *, is_shifted: bool) -> Trial | None:
         violation = self.violation
         for _ in range(TRIES):
-            progress = f"play {violation.shrinking_plays + 1}, {span(violation.shrinking_s)} of {span(self._limit_s)}"
+            progress = f"run {violation.shrinking_plays + 1}, {span(violation.shrinking_s)} of {span(self._limit_s)}"
             self.say(f"[{progress}] {step}: {in_words(schedule)}")
             trial = self.replayer.play(schedule, is_shifted=is_shifted)
             if trial is None:

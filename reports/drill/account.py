@@ -78,7 +78,7 @@ class Account:
         began = max(incident.zero_wall + incident.harm_s, self._injection["wall"])  # its time is rounded
         yield Row(began, "harm", "Harm", "The first request that failed or was slow was sent.")
         if incident.mitigated_s is not None:
-            yield Row(began + incident.mitigated_s, "end", "Mitigated", "From now on, the load was well again.")
+            yield Row(began + incident.mitigated_s, "end", "Mitigated", "From now on, the load was healthy again.")
 
     def moments(self) -> dict[str, float]:
         """The times of the fault, the repair and the recovery, as far as they have happened."""

@@ -13,7 +13,7 @@ from reports.rundir import Expectation
 from reports.rundir.verdict import Incident
 
 PREFIX: Final = "response."
-HARMLESS: Final = "the fault never hurt the load, so there was nothing to mitigate; aim it at what the load uses"
+HARMLESS: Final = "the fault never hurt the load, so there was nothing to mitigate; choose a target that the load uses"
 NEEDLESS: Final = "the harm ended before anybody took a step: only the deployment hurt, and not what it changed"
 
 

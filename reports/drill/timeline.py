@@ -90,7 +90,7 @@ class MeasuredRows:
         if kind == "fault" and state == "healed":
             return Row(event["wall"], "fault", "Ended", "Whatever was left of the fault has ended.")
         if kind == "incident" and state == "mitigated":
-            return Row(event["wall"], "end", "Over", "The load has been well for long enough.")
+            return Row(event["wall"], "end", "Over", "The load has been healthy for long enough.")
         if kind == "incident" and state == "expired":
             return Row(event["wall"], "end", "Over", "The time is up.")
         if kind in ("alert", "alarm"):

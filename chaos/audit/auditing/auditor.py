@@ -330,7 +330,7 @@ class Auditor:
                 self._runner.spoil()
             if not self._has_time():
                 break
-            self._runner.sandbox.say(f"this play of {experiment.name} proved nothing: {analysis.trouble}")
+            self._runner.sandbox.say(f"this run of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
                 # An earlier fault may have had a late effect, which a new copy hides.
                 why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"

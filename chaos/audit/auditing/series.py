@@ -62,7 +62,7 @@ class Series:
         with self._lock:
             until_s = boot_s() + FURTHER_PLAYS_S if self._until_s == math.inf else self._until_s
             if not self.queue.playing():
-                times.begin("further plays")
+                times.begin("further runs")
                 self._until_s = until_s
             return until_s
 

@@ -337,7 +337,7 @@ def _what_was_asked(baseline: Observation, traffic: Traffic) -> str:
         if errors := errors_of(requests):
             asked = f"GET {without_query(routes[route])}" if route in routes else route + at_host
             return f"; {asked} got: {mode(errors)}"
-    return f"; the load was aimed{at_host}" if at_host else ""
+    return f"; the load was sent{at_host}" if at_host else ""
 
 
 def _why_no_route_works(requests: Sequence[Request]) -> str:

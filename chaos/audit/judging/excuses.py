@@ -197,7 +197,7 @@ def clearance(suspect: Suspect, waited_s: float, *, times_out: bool, recovery_s:
         return Excuse.LATE_TIMEOUT.of(f"{suspect.what} Under a longer fault, a timeout ends them")
     # A run that recovers much sooner does not explain why the other one had not.
     if suspect.lasting and recovery_s is not None and recovery_s > waited_s / 2:
-        return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another play, recovery took {recovery_s:g} s")
+        return Excuse.SLOW_RECOVERY.of(f"{suspect.what} In another run, recovery took {recovery_s:g} s")
     return None
 
 

@@ -51,7 +51,7 @@ class Record:
 
     @property
     def frequency(self) -> str:
-        return f"{len(self.sightings)} of {len(self.plays)} plays"
+        return f"{len(self.sightings)} of {len(self.plays)} runs"
 
     def is_finding(self) -> bool:
         if self.best.suspect.kind in FACTS:

@@ -71,4 +71,4 @@ def journey_suspects(experiment: Experiment, check: CheckResult | None) -> Itera
             suspect = loss_id(experiment)
         requests = sorted({finding["request"] for finding in findings})
         what = f"{when}, {fates_in_words({fate: check.counts[fate] for fate in fates})} ({shortened(requests)})."
-        yield Suspect(suspect, f"{what} In all, {check.looked_at:,} were acknowledged in that play.", tuple(requests))
+        yield Suspect(suspect, f"{what} In all, {check.looked_at:,} were acknowledged in that run.", tuple(requests))

@@ -224,7 +224,7 @@ def _reset_of(targets: file.TargetFile, request: Request) -> Sequence[str]:
     if request.reset and not targets.explore.reset:
         raise InputError("--reset needs a command in the target file", hint="Add: explore: {reset: [./reset.sh]}")
     if request.reset and targets.explore.reset:
-        _say(f"between two plays the system is WIPED by: {shlex.join(targets.explore.reset)}")
+        _say(f"between two runs the system is WIPED by: {shlex.join(targets.explore.reset)}")
         return targets.explore.reset
     for kind in targets.explore.survives:
         if kind.fault.permanent:

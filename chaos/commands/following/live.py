@@ -42,7 +42,7 @@ INCIDENT = {
     "mitigated": "the incident is mitigated",
     "expired": "the time is up",
     "harmless": "the fault has hurt nobody so far; Ctrl-C ends the drill",
-    "postponed": "the fault is due, and waits until all is well",
+    "postponed": "the fault is due, and waits until the load is healthy",
 }
 
 

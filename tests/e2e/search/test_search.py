@@ -36,7 +36,7 @@ def test_the_game_day_of_the_manual_needs_no_disks_and_no_client(project):
     code, verdict = blackstart.call("run", "bad-day.yaml", *ON_A_COPY, "--json", timeout_s=300)
     assert code == 0, blackstart.said()
     assert [fault["effect"] for fault in verdict["faults"]] == ["confirmed"] * 4
-    assert "It met 4 faults in one play" in blackstart.said()
+    assert "It met 4 faults in one run" in blackstart.said()
     (report,) = project.folder.glob("runs/*/report.html")
     assert "What the nodes logged around the faults" in report.read_text()
 

@@ -65,7 +65,7 @@ def test_a_search_opens_with_its_loss_wherever_it_was_moved_and_blames_only_a_pr
     assert headline in text
     assert ("were lost when zone b" in text) == (cause == "faults")
     assert "From a schedule of 7 faults to 1." in text
-    assert "fails in 9 of 10 plays, and in 0 of 10 without any fault" in text
+    assert "fails in 9 of 10 runs, and in 0 of 10 without any fault" in text
     assert "--repeat 4" in text
 
 

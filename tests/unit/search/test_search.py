@@ -478,7 +478,7 @@ def test_a_play_that_proved_nothing_keeps_the_search_from_passing(tmp_path):
 
 
 def test_a_search_gives_up_on_plays_that_prove_nothing_and_never_passes_without_any(tmp_path):
-    with pytest.raises(Deviation, match="3 plays in a row"):
+    with pytest.raises(Deviation, match="3 runs in a row"):
         search(tmp_path, lambda schedule: "invalid")
     assert search(tmp_path, lambda schedule: "passed", seconds=0)[0].verdict == "invalid"
 
@@ -494,9 +494,9 @@ def test_a_record_that_cannot_be_read(tmp_path, text, problem):
 @pytest.mark.parametrize(
     ("words", "sentence"),
     [
-        ("passed passed", "The playbook passed: 2 of 2 plays passed, with 2 faults in all."),
-        ("passed failed invalid", "The playbook failed: 1 of 3 plays failed; gaps: untested:plays."),
-        ("passed aborted", "The playbook was not fully tested: 1 of 2 plays proved nothing"),
+        ("passed passed", "The playbook passed: 2 of 2 runs passed, with 2 faults in all."),
+        ("passed failed invalid", "The playbook failed: 1 of 3 runs failed; gaps: untested:plays."),
+        ("passed aborted", "The playbook was not fully tested: 1 of 2 runs proved nothing"),
     ],
 )
 def test_the_verdict_on_repeated_plays(words, sentence):

@@ -109,7 +109,7 @@ def test_such_plays_are_limited_without_a_budget_too(budget_s, is_cut_short):
     only = ["crash:db", "restart:db", "power-off:db", "pause:db", "cut", "reset", "restart-all"]
     result = audit(with_flaw(Deployment(), "some-errors-stay"), only=only, budget_s=budget_s)
     assert (result.verdict, any("--budget" in gap.why for gap in result.gaps())) == ("invalid", is_cut_short)
-    further_s = next(time.seconds for time in result.times if time.phase == "further plays")
+    further_s = next(time.seconds for time in result.times if time.phase == "further runs")
     assert (further_s < 1.5 * FURTHER_PLAYS_S) == is_cut_short
 
 

@@ -48,7 +48,7 @@ from reports.healing import ROLLOUT
 from reports.rehearsals import SURGE
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
-OF_ANY_SYSTEM = {"alarms", "quiet", "response", "healing"}
+OF_ANY_SYSTEM = {"alarms", "quiet", "response", "healing", "failover"}
 """The fields of ``expect`` that do not need Blackstart's own database."""
 INSTEAD = {
     "restore": "For a Compose project, there is 'restore-backup'.",

@@ -13,7 +13,8 @@ from chaos.search.schedules import NO_LIMIT, REST_S, Playbooks, schedule_of
 from chaos.search.strengthening import Limits
 from chaos.search.tour import Tour
 from chaos.systems.exploring import Exploring
-from chaos.systems.file import OwnLoad
+from chaos.systems.file import OwnLoad, TargetFile
+from chaos.systems.resolve import unjudgeable
 from tests.unit.search.test_schedules import GROUP, NODES, playbooks
 
 KINDS = ["crash", "pause", "partition", "power-off"]
@@ -86,7 +87,9 @@ def test_a_failover_is_measured_only_with_a_fault_that_the_system_is_to_survive(
 @pytest.mark.parametrize(("longest_s", "is_required"), [(None, True), (10, None)])
 def test_a_new_leader_is_required_only_after_two_minutes(longest_s, is_required):
     (schedule,) = tour_of().failovers(longest_s).values()
-    assert parse(playbooks().of(schedule, "x"), "x").expect.failover is is_required
+    playbook = parse(playbooks().of(schedule, "x"), "x")
+    assert playbook.expect.failover is is_required
+    assert list(unjudgeable(playbook, TargetFile(compose="x", load={"client": "etcd"}))) == []
 
 
 LOSSES = ["disk-lost", {"action": "disk-lost", "with": {"older": "3s"}}]

@@ -23,7 +23,6 @@ from cluster.runtime.control import Control, ControlError
 from cluster.topology import ScrubSpec
 
 ZONES = ("a", "b", "c")
-STORAGE_PER_ZONE = 2
 ARCHIVE_PORT = 9000
 POLL_S = 0.05
 START_LIMIT_S = 60.0

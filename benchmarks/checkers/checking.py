@@ -18,7 +18,6 @@ WRITERS = ("load-a", "load-b", "load-c")
 UNKNOWN_SHARE = 0.0005
 """One write in two thousand stays unanswered, as under a fault; half of those happened."""
 STEP_NS = 200_000
-LATENCY_NS = 2_000_000
 
 
 class Register:

@@ -54,11 +54,6 @@ class _Traced(NamedTuple):
     tracer: Tracer
 
 
-def journey_of(recording: Recording, marker: str, name: str) -> Draft:
-    """The journey of the main write. Raises :class:`InputError` if the recording lacks that write or its read."""
-    return journeys_of(recording, marker, name)[0]
-
-
 def journeys_of(recording: Recording, marker: str, name: str) -> list[Draft]:
     """A journey for each thing that was written and read. The first is the main one, and says what all leave out.
 

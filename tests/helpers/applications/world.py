@@ -11,7 +11,7 @@ import pytest
 
 from blackstart._shared.timekeeping import Timekeeper, kept_by
 from loadgen.journey.answers import Answer
-from loadgen.journey.generators.from_recording import journey_of
+from loadgen.journey.generators.from_recording import journeys_of
 from loadgen.journey.generators.recording import read_recording
 from loadgen.journey.site import Site
 from tests.helpers.applications.application import JOB_S, PASSWORD, Application, ResponseLost, StoreDown
@@ -144,7 +144,7 @@ class World:
 
 def journey_for(traits, within=WITHIN):
     """The text of the journey that a user gets from a recording."""
-    draft = journey_of(read_recording(_Browser(World(traits)).record(), "shop.har"), MARKER, "shop.har")
+    draft, *_ = journeys_of(read_recording(_Browser(World(traits)).record(), "shop.har"), MARKER, "shop.har")
     if traits.background:  # a recording cannot show that, so the journey's proof asks the user for it
         draft.document["read"]["within"] = within
     return draft.text()

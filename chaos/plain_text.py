@@ -20,7 +20,7 @@ class PlainText:
 
     def __init__(self, stream: TextIO) -> None:
         self.rich_proxied_file = stream
-        """The stream below. Rich looks for this name, so its colours pass, as those of ``--help`` must."""
+        """The stream below. Rich looks for this name, so its colours pass."""
 
     def write(self, text: str) -> int:
         self.rich_proxied_file.write(visible(text))

@@ -11,8 +11,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
-import typer
-
 from chaos.commands.registry import Command
 
 WIDTH_MAX = 100
@@ -40,7 +38,7 @@ def write_command(formatter: Any, ctx: Any, command: Any, examples: Sequence[str
     formatter.write_paragraph()
     formatter.write_text(inspect.cleandoc(command.help or ""))
     if examples:
-        with formatter.section(_heading("Examples" if len(examples) > 1 else "Example")):
+        with formatter.section("Examples" if len(examples) > 1 else "Example"):
             for example in examples:
                 formatter.write(f"  blackstart {example}\n")  # not wrapped, so that it can be copied
     subcommands = getattr(command, "commands", {})
@@ -73,12 +71,8 @@ def _by_section(parameters: Iterable[Any], examples: Sequence[str]) -> dict[str,
 
 def _write_rows(formatter: Any, title: str, rows: Sequence[Row]) -> None:
     if rows:
-        with formatter.section(_heading(title)):
+        with formatter.section(title):
             formatter.write_dl(rows, col_max=USAGE_COLUMNS)
-
-
-def _heading(text: str) -> str:
-    return str(typer.style(text, bold=True))
 
 
 def _first_sentence(text: str | None) -> str:

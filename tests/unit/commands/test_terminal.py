@@ -96,12 +96,18 @@ def test_a_plain_print_during_a_live_display_makes_no_link(shown):
         lambda: console().print("[red]lost[/red]"),
         lambda: while_working(lambda _: console().print("[red]lost[/red]")),
         lambda: fail(InputError("wrong")),
-        lambda: cli.app(args=["--help"], standalone_mode=False),
     ],
 )
 def test_our_own_colours_reach_the_terminal(shown, command):
     output = shown(command)
     assert "\x1b[" in output
+    assert r"\u001b" not in output
+
+
+@pytest.mark.parametrize("words", [["--help"], ["--help-all"], ["run", "--help"], ["cluster", "--help"]])
+def test_help_shows_no_escaped_colours(shown, words):
+    output = shown(lambda: cli.app(args=words, standalone_mode=False))
+    assert "Usage: " in output
     assert r"\u001b" not in output
 
 

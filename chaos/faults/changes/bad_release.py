@@ -12,7 +12,7 @@ from blackstart.options import Strict
 from chaos.faults.changes.rollout import Rollout, escaped, services_of
 from chaos.faults.fields import Exact
 from chaos.machines.docker.compose import RELEASE, Document
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 
 NAME = "x-release"
 """The key of :data:`RELEASE` that says which release it is."""
@@ -41,7 +41,7 @@ class BadRelease(Rollout[BadReleaseOptions]):
     verb = "was deployed in a bad release"
     example: ClassVar = {"image": "shop:broken"}
 
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         services = services_of(document, machine, spec)
         if self.options.image is not None:
             machine.provide_image(self.options.image)

@@ -12,7 +12,7 @@ from blackstart.options import Strict
 from chaos.faults.changes.rollout import Rollout, escaped, services_of
 from chaos.faults.fields import VARIABLE_PATTERN
 from chaos.machines.docker.compose import Document
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 
 
 class BadVariableOptions(Strict):
@@ -33,7 +33,7 @@ class BadVariable(Rollout[BadVariableOptions]):
     verb = "was deployed with a wrong variable"
     example: ClassVar = {"name": "DB_HOST", "value": "db-old"}
 
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         name, value, part = self.options.name, escaped(self.options.value), self.options.replace
         for service, settings in services_of(document, machine, spec).items():
             variables = settings["environment"] = settings.get("environment") or {}

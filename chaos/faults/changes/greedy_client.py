@@ -5,6 +5,7 @@ It connects again whenever it is disconnected, and a restart of the project rest
 
 from __future__ import annotations
 
+import re
 import shlex
 import time
 from abc import abstractmethod
@@ -19,7 +20,7 @@ from blackstart.options import Strict
 from chaos.faults.changes.rollout import Rollout, escaped, services_of
 from chaos.faults.changes.sql_stores import QueryFailed, Session, SqlStore, log_in
 from chaos.machines.docker.compose import Document
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 
 OF_THE_SERVER = ("image", "platform", "dns", "dns_search", "dns_opt", "logging", "cgroup_parent")
 """The settings that the client's service shares with the server's."""
@@ -53,7 +54,7 @@ class GreedyClient(Rollout[GreedyClientOptions]):
     def holds(self, session: Session) -> str:
         """What the service is seen to hold; empty while it is not."""
 
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         name, server = next(iter(services_of(document, machine, spec).items()))
         if self.options.client in document["services"]:
             raise FaultRefused(f"the project has a service {self.options.client}", hint="Name another with 'client'.")
@@ -70,7 +71,7 @@ class GreedyClient(Rollout[GreedyClientOptions]):
             "stop_signal": "SIGKILL",
         }
 
-    def verify(self, machine: CopyMachine, spec: Spec, lease: Lease) -> Effect:
+    def verify(self, machine: Redeployable, spec: Spec, lease: Lease) -> Effect:
         deadline = time.monotonic() + TAKING_S
         while not (held := self.holds(self._session)):
             if time.monotonic() > deadline:
@@ -128,5 +129,5 @@ class HeldConnections(GreedyClient):
         try:
             count = int(session.query(session.dialect.connections)[0])
         except QueryFailed as error:
-            return error.message
+            return error.message if re.search(session.dialect.no_connection_left, error.message) else ""
         return f"{count} of {self._count} connections are taken" if count >= NEARLY_ALL * self._count else ""

@@ -8,7 +8,7 @@ from blackstart.fault import Spec
 from blackstart.options import Strict
 from chaos.faults.changes.rollout import Rollout, services_of
 from chaos.machines.docker.compose import Document
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 
 
 class MemoryLimitOptions(Strict):
@@ -24,7 +24,7 @@ class MemoryLimit(Rollout[MemoryLimitOptions]):
     takes = MemoryLimitOptions
     verb = "was deployed with too little memory"
 
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         for settings in services_of(document, machine, spec).values():
             # Compose refuses a second limit, and a reservation above the limit.
             settings.pop("mem_reservation", None)

@@ -12,17 +12,17 @@ from blackstart.errors import FaultRefused, PlatformError
 from blackstart.fault import Fault, OptionsT, Spec
 from blackstart.machine import OPERATIONS
 from chaos.machines.docker.compose import OWN, Document, PlayersProject
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 
 BEFORE = f"{OWN}/before.yaml"
 """The Compose file just before a rollout, with whatever the players had changed by then."""
 
 
-class Rollout(Fault[OptionsT, CopyMachine]):
+class Rollout(Fault[OptionsT, Redeployable]):
     """Base class of faults that change the players' Compose file and deploy it. Subclasses implement :meth:`change`."""
 
     undone = "deploy the earlier settings again"
-    requires = (CopyMachine,)
+    requires = (Redeployable,)
     restriction = "changes data or configuration, so it works only on a private copy (--compose)"
     stays_if_repaired = True
     occupies = "settings"
@@ -31,13 +31,13 @@ class Rollout(Fault[OptionsT, CopyMachine]):
     """The containers that each changed service had before."""
 
     @abstractmethod
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         """Edit a Compose document. Raises :class:`FaultRefused`."""
 
-    def check(self, machine: CopyMachine, spec: Spec) -> None:
+    def check(self, machine: Redeployable, spec: Spec) -> None:
         self._changed(machine, spec)
 
-    def _changed(self, machine: CopyMachine, spec: Spec) -> tuple[Document, Document]:
+    def _changed(self, machine: Redeployable, spec: Spec) -> tuple[Document, Document]:
         """The document before and after the change."""
         if not machine.project.file.exists():
             raise FaultRefused(f"the private copy was not prepared for {self.name}", hint="Play it with 'run'.")
@@ -48,7 +48,7 @@ class Rollout(Fault[OptionsT, CopyMachine]):
             raise FaultRefused("it would change nothing")
         return before, after
 
-    def prepare(self, machine: CopyMachine, spec: Spec, lease: Lease) -> Change:
+    def prepare(self, machine: Redeployable, spec: Spec, lease: Lease) -> Change:
         project = machine.project
         before, after = self._changed(machine, spec)
         services = [name for name, service in after["services"].items() if service != before["services"].get(name)]
@@ -64,7 +64,7 @@ class Rollout(Fault[OptionsT, CopyMachine]):
 
         return Change(deploy, [undo])
 
-    def verify(self, machine: CopyMachine, spec: Spec, lease: Lease) -> Effect:
+    def verify(self, machine: Redeployable, spec: Spec, lease: Lease) -> Effect:
         effects = {}
         for name, earlier in self._replaced.items():
             present = machine.containers_of(name)
@@ -72,11 +72,11 @@ class Rollout(Fault[OptionsT, CopyMachine]):
             effects[name] = Effect.of(is_new, "it has the new settings" if is_new else "its container is the old one")
         return Effect.worst(effects)
 
-    def verify_end(self, machine: CopyMachine, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
+    def verify_end(self, machine: Redeployable, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
         return None
 
 
-def roll_back(machine: CopyMachine, version: str, services: Sequence[str]) -> None:
+def roll_back(machine: Redeployable, version: str, services: Sequence[str]) -> None:
     """Undo step. What the players have changed since stays, unless it cannot be deployed."""
     project = machine.project
     if not (project.directory / version).exists():
@@ -100,7 +100,7 @@ def _present_without(project: PlayersProject, version: str, services: Sequence[s
     return document
 
 
-def _deploy(machine: CopyMachine, document: Document, services: Sequence[str]) -> None:
+def _deploy(machine: Redeployable, document: Document, services: Sequence[str]) -> None:
     machine.project.write(document)
     kept = [name for name in services if name in document["services"]]
     if kept:
@@ -128,7 +128,7 @@ def _without_change(present: Mapping[str, Any], before: Mapping[str, Any], after
 OPERATIONS["roll_back"] = roll_back
 
 
-def services_of(document: Document, machine: CopyMachine, spec: Spec) -> dict[str, Document]:
+def services_of(document: Document, machine: Redeployable, spec: Spec) -> dict[str, Document]:
     """The settings of the targets' services, by name."""
     names = dict.fromkeys(map(machine.service_of, spec.targets))
     if missing := names.keys() - document["services"].keys():

@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 
 from blackstart._shared.credentials import redacted
 from blackstart.errors import FaultRefused
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Container
 
@@ -34,6 +34,8 @@ class Dialect(NamedTuple):
     sleep: str
     connections_max: str
     connections: str
+    no_connection_left: str
+    """A pattern for the error with which the server then refuses a login."""
 
 
 DIALECTS: dict[SqlStore, Dialect] = {
@@ -50,6 +52,7 @@ DIALECTS: dict[SqlStore, Dialect] = {
         sleep="SELECT pg_sleep(1);",
         connections_max="SHOW max_connections",
         connections="SELECT count(*) FROM pg_stat_activity WHERE datname IS NOT NULL",
+        no_connection_left="too many clients|remaining connection slots",
     ),
     "mysql": Dialect(
         programs=["mariadb", "mysql"],
@@ -65,6 +68,7 @@ DIALECTS: dict[SqlStore, Dialect] = {
         sleep="DO SLEEP(1);",
         connections_max="SELECT @@max_connections",
         connections="SELECT count(*) FROM information_schema.processlist",
+        no_connection_left="Too many connections",
     ),
 }
 
@@ -76,7 +80,7 @@ class QueryFailed(FaultRefused):
 class Session(NamedTuple):
     """A login to the server of a service."""
 
-    machine: CopyMachine
+    machine: Redeployable
     service: str
     dialect: Dialect
     program: str
@@ -100,7 +104,7 @@ class Session(NamedTuple):
         return [line for line in output.splitlines() if line and not line.startswith("WARNING")]
 
 
-def log_in(machine: CopyMachine, service: str, store: SqlStore, database: str | None) -> Session:
+def log_in(machine: Redeployable, service: str, store: SqlStore, database: str | None) -> Session:
     """The first login from the server's variables that works, the application's first. Raises :class:`FaultRefused`."""
     client, dialect = SHIPPED[store], DIALECTS[store]
     errors = []
@@ -118,7 +122,7 @@ def log_in(machine: CopyMachine, service: str, store: SqlStore, database: str | 
     raise FaultRefused(f"no login from the variables of {service} works: {errors[0]}")
 
 
-def _variable(machine: CopyMachine, service: str, name: str) -> str:
+def _variable(machine: Redeployable, service: str, name: str) -> str:
     """A variable of the server, or the content of the file that ``NAME_FILE`` names."""
     variables = machine.variables_of(service)
     if name in variables or f"{name}_FILE" not in variables:

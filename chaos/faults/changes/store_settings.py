@@ -16,7 +16,7 @@ from blackstart.options import Strict
 from chaos.faults.changes.rollout import Rollout, escaped, services_of
 from chaos.faults.changes.sql_stores import log_in
 from chaos.machines.docker.compose import Document
-from chaos.machines.docker.private_copy import CopyMachine
+from chaos.machines.redeployable import Redeployable
 from loadgen.clients import SHIPPED
 
 SETTING = "default_transaction_read_only"
@@ -30,7 +30,7 @@ class ServerArguments(Rollout[OptionsT]):
     arguments: ClassVar[Mapping[str, Sequence[str]]]
     """By the kind of store."""
 
-    def change(self, document: Document, machine: CopyMachine, spec: Spec) -> None:
+    def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
         options: Any = self.options
         for name, settings in services_of(document, machine, spec).items():
             command = machine.command_of(name)
@@ -56,14 +56,14 @@ class StoreReadOnly(ServerArguments[StoreReadOnlyOptions]):
     example: ClassVar = {"store": "postgres"}
     arguments: ClassVar = {"mysql": ["--read-only"], "redis": ["--min-replicas-to-write", "9"]}
 
-    def check(self, machine: CopyMachine, spec: Spec) -> None:
+    def check(self, machine: Redeployable, spec: Spec) -> None:
         if self.options.store != "postgres":
             super().check(machine, spec)
             return
         for node in spec.targets:
             log_in(machine, machine.service_of(node), "postgres", None)
 
-    def prepare(self, machine: CopyMachine, spec: Spec, lease: Lease) -> Change:
+    def prepare(self, machine: Redeployable, spec: Spec, lease: Lease) -> Change:
         if self.options.store != "postgres":
             return super().prepare(machine, spec, lease)
         services = list(dict.fromkeys(map(machine.service_of, spec.targets)))
@@ -75,7 +75,7 @@ class StoreReadOnly(ServerArguments[StoreReadOnlyOptions]):
 
         return Change(alter, [step("allow_writes", service=service) for service in services])
 
-    def verify(self, machine: CopyMachine, spec: Spec, lease: Lease) -> Effect:
+    def verify(self, machine: Redeployable, spec: Spec, lease: Lease) -> Effect:
         if self.options.store != "postgres":
             return super().verify(machine, spec, lease)
         effects = {}
@@ -85,7 +85,7 @@ class StoreReadOnly(ServerArguments[StoreReadOnlyOptions]):
         return Effect.worst(effects)
 
 
-def allow_writes(machine: CopyMachine, service: str) -> None:
+def allow_writes(machine: Redeployable, service: str) -> None:
     """Undo step. The setting is in the volume, and so in whichever container the service has now."""
     if machine.containers_of(service):
         log_in(machine, service, "postgres", None).query(f"ALTER SYSTEM RESET {SETTING}", RELOAD)

@@ -23,9 +23,10 @@ from chaos.machines.docker.replicas import ONE_OFF, replica_of
 from chaos.machines.docker.sharing import PROJECT, SERVICE
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.loop_disks import LoopDisks
+from chaos.machines.redeployable import Redeployable
 
 
-class CopyMachine(DockerMachine, LoopDisks, Restorable):
+class CopyMachine(DockerMachine, LoopDisks, Restorable, Redeployable):
     """The machine that injects faults into a private copy of a Compose project."""
 
     name = "copies"
@@ -51,7 +52,6 @@ class CopyMachine(DockerMachine, LoopDisks, Restorable):
         return containers[-1]
 
     def command_of(self, service: str) -> list[str]:
-        """What its entry point is given."""
         return list(self.api.inspect_container(self._first_of(service))["Config"]["Cmd"] or ())
 
     def variables_of(self, service: str) -> dict[str, str]:
@@ -61,7 +61,6 @@ class CopyMachine(DockerMachine, LoopDisks, Restorable):
     def execute_in(
         self, service: str, argv: Sequence[str], timeout_s: float, variables: Mapping[str, str] | None = None
     ) -> tuple[int, str]:
-        """The exit code and output of a command; or 1, and why it has not run to its end."""
         try:
             return begin_command(self.api, self._first_of(service), argv, variables).result(timeout_s)
         except RuntimeFailed as error:
@@ -74,7 +73,6 @@ class CopyMachine(DockerMachine, LoopDisks, Restorable):
             engine.remove(self.api.remove_container, container, force=True, v=True)
 
     def provide_image(self, image: str) -> None:
-        """Pull an image unless it is there. Raises :class:`FaultRefused`."""
         try:
             if not self.api.images(name=image, quiet=True):
                 self.api.pull(image)

@@ -25,6 +25,7 @@ from chaos.engine.method import ActiveFault, Method, NoTargets
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import Targets
 from chaos.engine.view import EMPTY
+from chaos.faults.changes.sql_stores import DIALECTS, Session
 from chaos.faults.node.outage import Outage
 from chaos.faults.per_node import PerNode, _Target
 from chaos.faults.registry import faults
@@ -40,6 +41,10 @@ SIMULATED_KINDS = (
     "bandwidth", "clock-drift", "clock-skew", "connection-refused", "connection-reset", "cpu-pressure", "crash",
     "dependency-cut", "disk-error", "disk-read-only", "fd-exhaustion", "latency", "packet-duplication", "packet-loss",
     "pause", "slow-disk",
+)  # fmt: skip
+CHANGES = (
+    "bad-release", "bad-variable", "held-connections", "held-lock", "memory-limit", "store-out-of-memory",
+    "store-read-only",
 )  # fmt: skip
 OF_MACHINES = ("disk-full", "partition", "power-off", "restart")
 REAL = ("cluster", "engines", "containers", "copies", "hosts", "kubernetes", "pods-with-agents")
@@ -136,6 +141,19 @@ def about_the_dead(operation: str) -> Any:
     return DEAD[operation] if operation in DEAD else no_answer(operation)
 
 
+def of_a_change(kind: str, containers: Callable[[str], list[str]], output: str, directory: Path) -> str:
+    """Read a deployment back from a copy in which every command fails with ``output``."""
+    spec = spec_of(kind)
+    fault = faults()[kind](spec.options)
+    machine = MagicMock(containers_of=containers, execute_in=lambda *_: (1, output), variables_of=lambda _: {})
+    session = Session(machine, "a", DIALECTS["postgres"], "psql", "user", "password", "shop")
+    vars(fault).update(_replaced={"a": ["old"]}, _session=session)
+    with patch("chaos.faults.changes.greedy_client.TAKING_S", 0.0):
+        effect = read_back(directory, kind, lambda: fault.verify(machine, spec, Lease("f0", 1.0)))
+    assert "Error" not in effect.detail.replace("HostError", ""), effect
+    return effect.state
+
+
 def simulated_off(kind: str, directory: Path) -> str:
     """Inject into a simulated node that is off."""
 
@@ -177,6 +195,14 @@ CASES: dict[str, dict[str, Callable[[Path], str]]] = {
     **real(("pods",), ["restart"]),
     **real(("cluster", "copies"), ["disk-lost"], dead=False),
     **real(("containers", "copies", "hosts", "pods", "pods-with-agents"), ["command"]),
+    **{
+        f"copies/{kind}": {
+            "empty": partial(without_targets, kind),
+            "unanswered": partial(of_a_change, kind, no_answer, "it has not answered within 20 s"),
+            "late": partial(of_a_change, kind, lambda _: [], "connection refused"),
+        }
+        for kind in CHANGES
+    },
     **{
         f"simulator/{kind}": {"empty": partial(without_targets, kind), "late": partial(simulated_off, kind)}
         for kind in (*SIMULATED_KINDS, *OF_MACHINES, "message-damage")

@@ -27,10 +27,18 @@ method:
 """
 ONE, BUDGET = "node=storage-a1", "beyond the playbook's budget"
 OF_PODS = ("pod-delete", "pod-evict", "node-cordon", "rollout")
-WITHOUT_PLAYBOOK = ("command", "random-faults")
+OF_COPIES = {
+    "bad-variable": "with: {name: A, value: b}",
+    "bad-release": "with: {image: broken}",
+    "memory-limit": "",
+    "store-out-of-memory": "",
+    **dict.fromkeys(("store-read-only", "held-lock", "held-connections"), "with: {store: postgres}"),
+}
+WITHOUT_PLAYBOOK = ("command", "random-faults", *OF_COPIES)
 """Like those of pods, they are shown on other pages."""
 MISUSES = {
     **dict.fromkeys(OF_PODS, (ONE, "", "not for Blackstart's own database")),
+    **{kind: (ONE, options, "not for Blackstart's own database") for kind, options in OF_COPIES.items()},
     "command": (ONE, "with: {run: [a], confirm: [b]}", "not for Blackstart's own database"),
     "random-faults": (ONE, "", "no faults to draw from"),
     "latency": (ONE, "with: {peers: role=nobody}", "no other node is role=nobody"),

@@ -10,7 +10,7 @@ from reports.checkers.registry import checks
 from reports.drill.account import Account
 from reports.drill.marks import GRADES
 from reports.judge import Evidence, gather, judge
-from reports.render.impact_chart import impact_chart
+from reports.render.charts.impact import impact_chart
 from reports.render.junit import junit
 from reports.render.page import render
 from reports.render.postmortem import CHART, postmortem

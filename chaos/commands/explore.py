@@ -35,9 +35,10 @@ Repeats = Annotated[
         "--repeat",
         min=0,
         max=1000,
-        help=f"Plays of the shrunk playbook, and without its faults; by default, {REPEATS}.",
+        help=f"Runs of the shrunk playbook, and without its faults; by default, {REPEATS}.",
     ),
 ]
+Length = Annotated[str | None, typer.Option("--for", help=f"How long to begin new schedules; by default, {SEARCH}.")]
 ShrinkFor = Annotated[
     str | None, typer.Option("--shrink-for", help=f"How long to shrink a violation; by default, {SHRINKING}.")
 ]
@@ -49,9 +50,7 @@ def explore(
         list[Path] | None, typer.Argument(help="Your Compose files; by default, those beside the target file.")
     ] = None,
     targets: TargetsOption = None,
-    length: Annotated[
-        str | None, typer.Option("--for", help=f"How long to begin new schedules; by default, {SEARCH}.")
-    ] = None,
+    length: Length = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Of the first schedule; by default, a random one.")] = None,
     shrink_for: ShrinkFor = None,
     repeats: Repeats = None,

@@ -426,7 +426,7 @@ def test_a_player_writes_into_the_timeline_even_if_the_browser_keeps_nothing(bro
         _, drill = thread.submit(drills.play, tmp_path, drills.outage(0, 30)).result()
     drill.verdict.unlink()
     pages, output = DrillPages(0, ""), io.StringIO()
-    pages.announce(Console(file=output, width=500), "", is_hidden=True)
+    pages.announce(Console(file=output, width=500), is_hidden=True)
     pages.show(drill.path)
     with pages.served(), browser.new_page() as page:
         page.add_init_script(KEEPS_NOTHING)

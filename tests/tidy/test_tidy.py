@@ -14,6 +14,7 @@ from typing import NamedTuple
 import pytest
 
 from canaries.watch.registry import kinds
+from chaos.commands.registry import commands
 from chaos.faults.registry import built_in
 from cluster.gameday import plants
 from tests.helpers.places import ROOT
@@ -173,6 +174,7 @@ def test_no_module_is_dead() -> None:
     names = [name for name in names if name not in {*PACKAGES, *ENTRY_POINTS} and f'"{name}' not in text]
     discovered = {kind.__module__ for kind in built_in()}
     discovered |= {getattr(model, "prober", model).__module__ for model in kinds().values()}
+    discovered |= {command.module for command in commands().values()}
     names = [name for name in names if name not in discovered]
     assert unused(names, sources(*PACKAGES, "tests", "benchmarks")) == []
 

@@ -2,6 +2,8 @@
 
 They are plain strings with classes. Colours and fonts come from the page's style sheet, so that dark and light need no
 second drawing. All text that comes from a run is escaped here.
+
+``impact`` draws the chart of a post-mortem, which is a file with its own colours.
 """
 
 from reports.render.charts.columns import Bin, bins

@@ -12,10 +12,11 @@ from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
 from chaos.playbook.probes import ProbeQuery, Query, SteadyStateProbe
 from cluster.gameday.reports import throttling
+from reports import healing
 from reports.drill import expectations as drill
 from reports.expectations import Measurements, grade
-from reports.rundir import CheckResult, Plan, Recovery
-from reports.rundir.verdict import Incident
+from reports.rundir import CheckResult, FaultRecord, Plan, Recovery
+from reports.rundir.verdict import Healing, Incident
 from tests.helpers.in_process.monitoring import Monitored, second
 
 TOLERANCES = {
@@ -126,6 +127,16 @@ def response(incident: Incident | None, _: Path) -> str:
     return result
 
 
+def healed(seen: Healing | None, _: Path) -> str:
+    faults = [FaultRecord(name="f", kind="pause", targets=["web"], injected_s=1.0)]
+    (result,) = {found.result for found in healing.grade({"out_of_service": 10, "replaced": 60}, seen, faults)}
+    return result
+
+
+def failover(faults: list[FaultRecord], _: Path) -> str:
+    return grade(Plan(playbook="p", expect={"failover": True}), Measurements(faults=faults))[0].result
+
+
 CASES = {
     **{
         f"{kind} {query}": {load: partial(case, query, load) for load in LOADS}
@@ -145,6 +156,15 @@ CASES = {
     "expect data.lost": {
         "empty": partial(loss, []),
         "limit": partial(loss, [CheckResult(name="durability", result="unknown")]),
+    },
+    "expect healing": {
+        "empty": partial(healed, None),
+        "truncated": partial(healed, Healing(events=[], rollouts=[], watched_until_s=2.0)),
+        "unanswered": partial(healed, Healing(events=[], rollouts=[], watched_until_s=100.0)),
+    },
+    "expect failover": {
+        "empty": partial(failover, []),
+        "truncated": partial(failover, [FaultRecord(name="f", kind="partition", effect="confirmed")]),
     },
     "expect throttled": {"empty": throttled},
     "expect response": {

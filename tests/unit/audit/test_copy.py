@@ -200,7 +200,8 @@ def test_directories_have_disks_that_overlap_as_the_originals_do(project, tmp_pa
     assert [storage.disks_of(name) for name in ("web", "db", "cache")] == [["/app", "/app/static"], ["/pg"], ["/data"]]
     assert storage.sharers("web", "/app/static") == [("proxy", "/srv", False)]
     assert list(storage.disks.values()) == [f"{tmp_path}/app", f"{tmp_path}/app/static", f"{tmp_path}/app/pg", ""]
-    assert [mount["source"] for mount in storage.mounts["proxy"][1:]] == [f"{tmp_path}/conf", f"{tmp_path}/copy/0"]
+    sources = [mount["source"] for mount in storage.mounts["proxy"][1:]]
+    assert sources == [f"{tmp_path}/conf", f"{tmp_path}/copy/0-absent"]
 
 
 @pytest.mark.parametrize(

@@ -129,7 +129,7 @@ def test_a_playbook_as_people_write_it(old: str, new: str) -> None:
     [
         (
             "expect: {availability: 0.9}",
-            "there are recovery, data, alarms, quiet, throttled, response; availability is a probe",
+            "there are recovery, data, alarms, quiet, throttled, response, healing, failover; availability is",
         ),
         ("load: {profile: mine}", "load.profile: there is no load profile 'mine'; there are balanced, bank,"),
         (probe("availability", ">= 95"), "can never hold: availability is a share between 0 and 1; write '>= 0.95'"),

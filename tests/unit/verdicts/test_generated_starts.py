@@ -128,7 +128,8 @@ def test_a_surge_without_a_route_is_refused_before_the_baseline():
     said = []
     result = audit(Deployment(only="surge"), shop=Shop.where(web=HasNoPage), say=said.append, once_refused=said.append)
     assert "untested:surge" in labels_of(result)
-    assert said.index("untested:surge") < said.index("watching the copy without a fault")
+    assert (said[-1], result.verdict) == ("untested:surge", "aborted")
+    assert "watching the copy without a fault" not in said
 
 
 class NeedsItsSchema(Web):

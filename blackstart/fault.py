@@ -125,6 +125,8 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
     """Set by :meth:`prepare`: the bytes that it corrupts."""
     isolated_canaries: Sequence[str] = ()
     """Set by :meth:`prepare`: the zones whose canaries it cuts off."""
+    redeployed: Sequence[str] = ()
+    """Set by :meth:`prepare`: the targets that get a new container when it is injected, and when it is reverted."""
 
     @abstractmethod
     def prepare(self, machine: MachineT, spec: Spec, lease: Lease) -> Change:

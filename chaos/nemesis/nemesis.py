@@ -174,9 +174,10 @@ class PreparedFault:
         self._nemesis, self._machine, self._journal = nemesis, nemesis.machine, nemesis.journal
         self._fault, self._lease = fault, lease
         self._processes = {node: self._machine.process(node) for node in spec.targets if node in self._machine.nodes}
-        self._instances = {node: instance for node in self._processes if (instance := self._machine.instance(node))}
+        instances = {node: instance for node in self._processes if (instance := self._machine.instance(node))}
         self._ends: Sequence[str] = spec.targets if fault.ends_process else ()
         self._change = fault.prepare(self._machine, spec, lease)
+        self._instances = {node: instance for node, instance in instances.items() if node not in fault.redeployed}
         if spec.cue is not None:
             self._change = Change(spec.cue).then(self._change)
         if self._ends and not fault.replaces:
@@ -228,7 +229,7 @@ class PreparedFault:
 
     def _apply(self) -> str:
         if listener := self._nemesis.listener:
-            listener.ending(self._ends)
+            listener.ending([*self._ends, *self._fault.redeployed])
         if isinstance(self._machine, Orchestrated):
             self._machine.expect_end(self._ends)
         with self._machine.holding(self._lease, self._change.undo):
@@ -272,8 +273,9 @@ class PreparedFault:
     def heal(self) -> Effect | None:
         """Revert the fault, unless another process has. If that fails, it stays in the journal."""
         lasted = self._verify_end()
+        booting = [*self._ends, *self._fault.redeployed]
         if self._fault.stays_if_repaired and self.spec.was_repaired():
-            self._change = Change()
+            self._change, booting = Change(), []
         self._applied = False
         self._nemesis.active.pop(self._lease.id, None)
         if self._journal is None:
@@ -284,7 +286,7 @@ class PreparedFault:
                 raise PlatformError(error)
         if listener := self._nemesis.listener:
             listener.reverted()
-            listener.booted(self._ends)
+            listener.booted(booting)
         if self._ends and self._machine.external:
             self._cut_again()
         return least_confirmed([effect, lasted])

@@ -58,8 +58,9 @@ class GreedyClient(Rollout[GreedyClientOptions]):
         name, server = next(iter(services_of(document, machine, spec).items()))
         if self.options.client in document["services"]:
             raise FaultRefused(f"the project has a service {self.options.client}", hint="Name another with 'client'.")
-        session = self._session = log_in(machine, name, self.options.store, self.options.database)
-        script = self.script(session, shlex.join(session.argv(name)))
+        # By the service's name, as the new client will: a server may trust other logins on loopback.
+        session = self._session = log_in(machine, name, self.options.store, self.options.database, host=name)
+        script = self.script(session, shlex.join(session.argv()))
         document["services"][self.options.client] = {
             **{key: server[key] for key in OF_THE_SERVER if key in server},
             "entrypoint": ["sh", "-c", escaped(script)],

@@ -29,6 +29,8 @@ class Rollout(Fault[OptionsT, Redeployable]):
 
     _replaced: Mapping[str, Collection[str]] = {}
     """The containers that each changed service had before."""
+    _deployed: Mapping[str, Collection[str]] = {}
+    """Those that it got."""
 
     @abstractmethod
     def change(self, document: Document, machine: Redeployable, spec: Spec) -> None:
@@ -55,11 +57,13 @@ class Rollout(Fault[OptionsT, Redeployable]):
         # The journal names the two versions, which hold the project's secrets.
         undo = step("roll_back", version=project.next_version, services=services)
         project.write(before, BEFORE)
+        self.redeployed = [node for node in spec.targets if machine.service_of(node) in services]
 
         def deploy() -> str:
             self._replaced = {name: machine.containers_of(name) for name in services}
             project.add_version(after)
             project.compose("up", "-d", "--no-deps", "--no-build", *services)
+            self._deployed = {name: machine.containers_of(name) for name in services}
             return f"{', '.join(services)} deployed"
 
         return Change(deploy, [undo])
@@ -73,6 +77,10 @@ class Rollout(Fault[OptionsT, Redeployable]):
         return Effect.worst(effects)
 
     def verify_end(self, machine: Redeployable, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
+        """A container keeps its settings through restarts."""
+        for name, deployed in self._deployed.items():
+            if set(machine.containers_of(name)) != set(deployed):
+                return Effect("not-confirmed", f"{name} was replaced in the middle of the fault")
         return None
 
 

@@ -13,6 +13,7 @@ from loadgen.clients.base import Container
 
 SqlStore = Literal["postgres", "mysql"]
 COMMAND_S = 20.0
+LOOPBACK = "127.0.0.1"
 
 
 class Dialect(NamedTuple):
@@ -82,20 +83,21 @@ class Session(NamedTuple):
 
     machine: Redeployable
     service: str
+    host: str
     dialect: Dialect
     program: str
     user: str
     password: str
     database: str
 
-    def argv(self, host: str) -> list[str]:
+    def argv(self) -> list[str]:
         """The client's command line. The password belongs in its environment."""
-        login = zip(self.dialect.login_options, (host, self.user, self.database), strict=True)
+        login = zip(self.dialect.login_options, (self.host, self.user, self.database), strict=True)
         return [self.program, *self.dialect.options, *(f"{option}={value}" for option, value in login if value)]
 
     def query(self, *statements: str) -> list[str]:
         """The lines of the result. Raises :class:`QueryFailed`."""
-        argv = [*self.argv("127.0.0.1"), *(f"{self.dialect.query_option}={one}" for one in statements)]
+        argv = [*self.argv(), *(f"{self.dialect.query_option}={one}" for one in statements)]
         password = {self.dialect.password_variable: self.password}
         code, output = self.machine.execute_in(self.service, argv, COMMAND_S, password)
         if code:
@@ -104,15 +106,16 @@ class Session(NamedTuple):
         return [line for line in output.splitlines() if line and not line.startswith("WARNING")]
 
 
-def log_in(machine: Redeployable, service: str, store: SqlStore, database: str | None) -> Session:
+def log_in(machine: Redeployable, service: str, store: SqlStore, database: str | None, host: str = LOOPBACK) -> Session:
     """The first login from the server's variables that works, the application's first. Raises :class:`FaultRefused`."""
     client, dialect = SHIPPED[store], DIALECTS[store]
     errors = []
     logins = client.logins(Container(lambda name: _variable(machine, service, name), ()))
     for login in sorted(logins, key=lambda login: not login.database):
         user = login.user or client.defaults["user"]
+        own_database = database or login.database
         for program in dialect.programs:
-            session = Session(machine, service, dialect, program, user, login.password, database or login.database)
+            session = Session(machine, service, host, dialect, program, user, login.password, own_database)
             try:
                 session.query("SELECT 1")
             except QueryFailed as error:

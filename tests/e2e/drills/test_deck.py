@@ -109,9 +109,9 @@ def test_each_change_to_the_shop_hurts_and_is_undone(shop):
     code.write_text(sound)
     faults = [
         ("bad-release", "web", {"from": "HEAD"}),
-        ("memory-limit", "web", {}),
         ("store-read-only", "db", {"store": "postgres"}),
         ("held-lock", "db", {"store": "postgres"}),
+        ("memory-limit", "web", {}),  # last, since a starved process is slow to stop
     ]
     one_after_the_other(shop.folder, faults, {"rate": 18, "users": 40})
     words = ["changes.yaml", "--targets=drills/targets.yaml", *COPY, "--compose=monitoring.yaml", "--json"]

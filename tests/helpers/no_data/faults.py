@@ -146,7 +146,7 @@ def of_a_change(kind: str, containers: Callable[[str], list[str]], output: str, 
     spec = spec_of(kind)
     fault = faults()[kind](spec.options)
     machine = MagicMock(containers_of=containers, execute_in=lambda *_: (1, output), variables_of=lambda _: {})
-    session = Session(machine, "a", DIALECTS["postgres"], "psql", "user", "password", "shop")
+    session = Session(machine, "a", "a", DIALECTS["postgres"], "psql", "user", "password", "shop")
     vars(fault).update(_replaced={"a": ["old"]}, _session=session)
     with patch("chaos.faults.changes.greedy_client.TAKING_S", 0.0):
         effect = read_back(directory, kind, lambda: fault.verify(machine, spec, Lease("f0", 1.0)))

@@ -74,6 +74,7 @@ DOING_TO_OWN_SYSTEM: Final = {
 ENDINGS: Final = {
     "mitigated": ("good", "Mitigated", "The load is healthy again."),
     "expired": ("warn", "Time is up", "What is left of the fault is reverted."),
+    "called-off": ("warn", "Called off", "The fault has not taken effect, so there is nothing to repair."),
 }
 """Of a drill."""
 

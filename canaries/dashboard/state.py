@@ -26,6 +26,7 @@ from canaries.rules.budget import ErrorBudget
 from canaries.sources.counts import SourceReading
 from canaries.trouble import Trouble
 from loadgen.stats import bucket_of
+from reports.drill.incident import ENDINGS
 from reports.drill.secrecy import is_drill
 from reports.drill.timeline import MeasuredRows, Row
 from reports.phrases import action_state
@@ -300,7 +301,7 @@ class PageState(SystemState):
 
     def _incident(self, t: float, event: Mapping[str, Any]) -> None:
         self.incident, self.postponed_why = str(event["state"]), str(event.get("why", ""))
-        if self.incident in ("mitigated", "expired"):
+        if self.incident in ENDINGS:
             self.deadline = None
 
     def _lobby(self, t: float, event: Mapping[str, Any]) -> None:

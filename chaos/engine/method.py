@@ -309,9 +309,10 @@ class Method:
                 self.verify(standing)
 
         if standing.action.number in self._unconfirmed:
-            end_s = self.clock.now()  # the run is invalid already, so nobody should wait for it
-        yield from incident.hold(end_s, on_harm)
-        yield from incident.await_diagnosis(end_s)  # what is left of the fault is evidence
+            incident.call_off()  # the run is invalid already, so nobody should wait for it
+        else:
+            yield from incident.hold(end_s, on_harm)
+            yield from incident.await_diagnosis(end_s)  # what is left of the fault is evidence
         incident.witness.ignore(standing.action.targets)
         self._heal(standing.action.number)
         incident.witness.ignore(())

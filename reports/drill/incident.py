@@ -20,6 +20,8 @@ from reports.rundir import Event, Operation, Verdict
 from reports.rundir.entries import Entry
 from reports.rundir.verdict import Incident
 
+ENDINGS = ("mitigated", "expired", "called-off")
+"""The states of the event ``incident`` after which it is over."""
 LINE_S = 2.0
 """The run has decided by lines of statistics, which begin within a whole second and last for another."""
 ROUNDING_S = 0.002
@@ -61,7 +63,7 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
     injected_s, zero_wall = injection["t"], injection["wall"] - injection["t"]
     incident = Incident(
         zero_wall=zero_wall,
-        is_over=bool(sources.step("mitigated") or sources.step("expired")),
+        is_over=any(map(sources.step, ENDINGS)),
         watches_alerts=draft.alerts is not None or draft.canaries is not None,
         lost_writes=lost_writes(draft),
         lost_by_repair_s=_lost_by_repair_s(draft),

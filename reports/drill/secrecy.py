@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from reports.drill.incident import ENDINGS
 from reports.rundir import Plan
 
 TITLE: Final = "Drill"
@@ -49,7 +50,7 @@ def public_event(event: Mapping[str, Any]) -> dict[str, Any] | None:
     if kind == "phase":
         is_public = state == "begin" and event.get("phase") in PUBLIC_PHASES
     elif kind == "incident":
-        is_public = state in ("mitigated", "expired")
+        is_public = state in ENDINGS
     else:
         is_public = kind in PUBLIC_EVENTS
     return dict(event) if is_public else None

@@ -93,6 +93,8 @@ class MeasuredRows:
             return Row(event["wall"], "end", "Over", "The load has been healthy for long enough.")
         if kind == "incident" and state == "expired":
             return Row(event["wall"], "end", "Over", "The time is up.")
+        if kind == "incident" and state == "called-off":
+            return Row(event["wall"], "end", "Over", "The drill was called off.")
         if kind in ("alert", "alarm"):
             return self._alert(event, is_firing=state in ("firing", "fired"))
         return None

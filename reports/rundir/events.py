@@ -53,8 +53,8 @@ section    title, lines: [str]: a section that the system adds to the report
 summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[Unix seconds, value], ...]}} or null:
            the system's own opening of the report. With across, that figure stands in the place of the time
 incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well;
-           expired; harmless: it has hurt nobody so far; postponed, with why: the fault is due, and waits; baseline,
-           with since_s: the load before that was disturbed
+           expired; called-off: its fault was not confirmed; harmless: it has hurt nobody so far; postponed, with why:
+           the fault is due, and waits; baseline, with since_s: the load before that was disturbed
 pods       of the user's pods. state: begin, with unseen: what the account may not see; end
 pod        what Kubernetes has done to one: the fields of ``PodEvent`` in :mod:`reports.rundir.verdict`
 lobby      of a drill. state: open, with left_out: {route: the error that it has without a fault}; closed

@@ -41,6 +41,7 @@ INCIDENT = {
     "harm": "the load is being hurt",
     "mitigated": "the incident is mitigated",
     "expired": "the time is up",
+    "called-off": "the drill is called off, since its fault has not taken effect",
     "harmless": "the fault has hurt nobody so far; Ctrl-C ends the drill",
     "postponed": "the fault is due, and waits until the load is healthy",
 }

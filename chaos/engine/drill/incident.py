@@ -117,6 +117,10 @@ class IncidentWatch:
             yield min(end_s + added_s, self._clock.now() + POLL_S)
         self._end()
 
+    def call_off(self) -> None:
+        """End an incident whose fault has not taken effect."""
+        self._emit("incident", state="called-off")
+
     @property
     def has_hurt(self) -> bool:
         return self._assessment.harm_began_s is not None

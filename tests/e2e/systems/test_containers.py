@@ -180,6 +180,18 @@ def test_a_crashed_container_starts_again_although_somebody_keeps_its_volume_mou
     assert standing(project) == ("running", "always")
 
 
+def test_an_undo_that_cannot_work_can_be_dismissed(project: Any) -> None:
+    start(project)
+    options = {"run": ["redis-cli", "ping"], "confirm": ["redis-cli", "ping"], "undo": ["no-such-program"]}
+    inject = ("fault", "inject", "command", "--select=role=store", "--for=5m", f"--with={json.dumps(options)}")
+    assert project.call(*inject)[0] == 0, project.blackstart.said()
+    assert project.call("fault", "heal")[0] == 4
+    assert "--dismiss" in project.blackstart.said()
+    assert project.call("fault", "heal", "--dismiss")[0] == 0
+    code, result = project.call("fault", "heal")
+    assert (code, result["healed"]) == (0, [])
+
+
 def test_containers_keep_the_contract(project: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(project.blackstart.home / "state"))
     start(project)

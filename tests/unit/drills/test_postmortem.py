@@ -7,6 +7,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from blackstart.change import Effect
 from blackstart.workload import Completion
 from chaos.cli import run as blackstart
 from chaos.drills.draw import items_left_open
@@ -23,6 +24,7 @@ from reports.rundir import read_events
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import SWEEP
 from tests.helpers.platform.drills import PLAYBOOK, outage, play
+from tests.helpers.platform.smallest_system import Switch
 
 ROUTES = {"POST /orders": outage(3, 33), "GET /": outage(0, 0)}
 
@@ -84,10 +86,13 @@ def test_it_shows_the_faults_command_as_it_is(tmp_path):
     assert "The command was:\n\n````\nsh -c 'rm a_b *\n```\n<img>'\n````\n" in postmortem(account_with(run, verdict))
 
 
-def test_it_does_not_say_that_a_fault_was_injected_whose_command_has_failed(tmp_path):
+def test_a_drill_whose_fault_has_not_taken_effect_is_called_off(tmp_path, monkeypatch):
+    monkeypatch.setattr(Switch, "verify", lambda _: Effect("not-confirmed", "no such user"))
     verdict, run = play(tmp_path, outage(0, 0))
-    draft = postmortem(account_with(run, verdict, effect="not-confirmed", detail="no such user"))
+    draft = (run.path / "postmortem.md").read_text()
+    assert verdict.verdict == "invalid"
     assert ("was injected" in draft, "could not be injected: no such user" in draft) == (False, True)
+    assert ("The drill was called off." in draft, "The time is up." in draft) == (True, False)
 
 
 def test_the_next_drill_lists_what_the_last_one_has_left_open(tmp_path):

@@ -50,7 +50,8 @@ def line(window: Window, board: AlarmBoard, read_only: Collection[str] = ()) -> 
     if board.each == ZONE:
         parts.insert(0, f"region {shown(window.overall())}")
     refused = sum(count for (_, _, result), count in window.results.items() if result in REFUSALS)
-    return "  ".join([*parts, f"{window.sent} probes" + (f", {refused} refused or throttled" if refused else "")])
+    sent = "1 probe" if window.sent == 1 else f"{window.sent} probes"
+    return "  ".join([*parts, sent + (f", {refused} refused or throttled" if refused else "")])
 
 
 def worst_of(endpoints: Sequence[str], window: Window) -> Sequence[str]:

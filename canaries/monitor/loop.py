@@ -55,12 +55,14 @@ from canaries.rules.budget import ErrorBudget, budgets, most_spent
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.sources.feed import LAG_S, STEP_S, step_of
 from canaries.trouble import Trouble, denial_of, reads_only_mark
-from reports.phrases import moment, shortened
+from reports.phrases import moment, named, shortened
 from reports.rundir import Probe
 from reports.rundir.clock import boot_s
 
 LOOK_S = 0.25
 DRAW_S = 1.0
+LATE_S = 3.0
+"""A window that has waited longer for its probes says when it ended, or it would seem to contradict the alarms."""
 BUDGETS_S = 290.0
 """The interval for logging error budgets: once per five-minute window."""
 CHANGES_MAX = 1000
@@ -282,6 +284,8 @@ class CanaryWatch:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
         self.console.print(f"canaries watch {self.canary_run.watched.name}; Ctrl-C ends", highlight=False)
+        if sources := sorted(self.board.sources.sources):
+            self.console.print(f"they also read {named('source', sources)}", highlight=False, markup=False)
         if self.board.windows.length_s > LONG_S:
             self._say(f"the first window ends in {format_duration(self.board.windows.length_s)}")
         self._account()
@@ -336,7 +340,9 @@ class CanaryWatch:
             self._review(now_s)
         if self.board.last is not self._shown and self.board.last is not None:
             self._shown = self.board.last
-            self._say(line(self._shown, self.board, self.read_only))
+            is_late = now_s - self._shown.end_s > LATE_S
+            until = f" (until {clock(wall_of(self._shown.end_s))})" if is_late else ""
+            self._say(line(self._shown, self.board, self.read_only) + until)
             errors = error_lines(self._shown, self.board.services, self.trouble.errors)
             for text in (*refusal_lines(self._shown, self.board.each, self.trouble.refusals), *errors):
                 self._say(text)
@@ -519,6 +525,6 @@ class CanaryWatch:
         return Group(picture(self.board, self.operations, boot_s()), *map(Text, lines), *phases)
 
 
-def clock() -> str:
-    """The local time as HH:MM:SS, for log lines."""
-    return time.strftime("%H:%M:%S")
+def clock(wall_s: float | None = None) -> str:
+    """A local time as HH:MM:SS, for log lines; by default the present."""
+    return time.strftime("%H:%M:%S", time.localtime(wall_s))

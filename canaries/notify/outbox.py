@@ -47,7 +47,7 @@ class Pauses:
 
 
 class NoticeQueue:
-    """An outbox that sends each notification once, in order, and ``heartbeat`` every ``every_s`` seconds while idle."""
+    """An outbox that sends each notification once, in order, and ``heartbeat`` every ``every_s`` seconds."""
 
     def __init__(self, store: Store, name: str, heartbeat: Notice | None = None, every_s: float = NEVER) -> None:
         self.firing = store.notices(f"firing/{name}")
@@ -93,8 +93,8 @@ class NoticeQueue:
         """Record that these notifications were delivered."""
         self._pauses.answered()
         self._accepted += len(notices)
-        self._remove(notices)
-        self._beat_s = now_s + self._every_s
+        if not self._remove(notices):  # a flow of alarms must not put the heartbeat off
+            self._beat_s = now_s + self._every_s
 
     def failed(self, now_s: float) -> None:
         """Record a failed delivery attempt, which is retried for as long as it takes."""

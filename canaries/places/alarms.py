@@ -47,7 +47,7 @@ def complaints_of(
     if disputed:
         names = sorted(disputed)
         where = f"{shortened(names)} from {shortened(sorted({place.name, *allies}), 10)}"
-        why = f"probes fail for {where}, but too few places agree; the last error: {disputed[names[0]]}"
+        why = f"probes began to fail for {where} while other places succeeded; the last error: {disputed[names[0]]}"
         complaints[f"{DISAGREES}-{place.name}"] = Complaint(place.name, "warning", why)
     return complaints
 
@@ -83,4 +83,4 @@ class PlaceAlarms:
 def _why_cleared(name: str) -> str:
     if name.startswith(PLACE_SILENT):
         return "the place reports again, or is no longer expected"
-    return "the place no longer fails alone" if name.startswith(DISAGREES) else "it has cleared at the place"
+    return "the place no longer disagrees" if name.startswith(DISAGREES) else "it has cleared at the place"

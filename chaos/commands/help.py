@@ -6,6 +6,7 @@ An option is common if an example uses it.
 from __future__ import annotations
 
 import inspect
+import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
@@ -34,7 +35,9 @@ def write_overview(formatter: Any, description: str, commands: Mapping[str, Comm
 
 
 def write_command(formatter: Any, ctx: Any, command: Any, examples: Sequence[str]) -> None:
-    formatter.write_usage(ctx.command_path, " ".join(command.collect_usage_pieces(ctx)))
+    # Newer versions of typer put an optional argument into brackets, although its name has them.
+    pieces = [re.sub(r"^\[(\[.*\])\]$", r"\1", piece) for piece in command.collect_usage_pieces(ctx)]
+    formatter.write_usage(ctx.command_path, " ".join(pieces))
     formatter.write_paragraph()
     formatter.write_text(inspect.cleandoc(command.help or ""))
     if examples:

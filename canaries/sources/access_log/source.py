@@ -115,7 +115,7 @@ class AccessLog(Source):
         clause = f"{subject} in {_format_of(*requests[-1])}, with {routes} route{'' if routes == 1 else 's'}"
         if any(took_s is not None for *_, took_s in entries):
             return f"{clause}, and with request times"
-        return f"{clause}, and without request times: every 499 counts as unanswered"
+        return f"{clause}, and without request times, so a client that has given up (499) counts as an error"
 
     def _last_lines(self) -> list[str]:
         try:

@@ -64,7 +64,7 @@ EndpointOption = Annotated[
     typer.Option(
         "--endpoint",
         metavar="[NAME=]WHAT",
-        help="Instead of a cluster, repeatable: get:URL, tcp://HOST:PORT, JOURNEY.yaml@URL, a client such as "
+        help="What to probe, repeatable: get:URL, tcp://HOST:PORT, JOURNEY.yaml@URL, a client such as "
         "postgresql://USER@HOST/DB or FILE.py:CLASS@HOST, or the plain URL of a DynamoDB endpoint.",
     ),
 ]
@@ -142,7 +142,7 @@ def canaries(
     force: ForceOption = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON object on stdout at the end.")] = False,
 ) -> None:
-    """Watch URLs, journeys, data stores or a cluster, and raise alarms for outages, latency and lost data."""
+    """Watch URLs, journeys, data stores, logs or a cluster, and raise alarms for outages, latency and lost data."""
     if _only_shows_or_silences(show, by, last, (silence, duration, reason), out, as_json=as_json):
         return
     asked = {"interval": interval, "window": window, "timeout": timeout, "threshold": threshold}

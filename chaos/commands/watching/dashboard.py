@@ -32,7 +32,7 @@ INTRODUCTIONS = {
 
 @app.command()
 def dashboard(
-    run: Annotated[str, typer.Argument(metavar="[RUN]", help="A run directory; by default the latest.")] = LATEST,
+    run: Annotated[str, typer.Argument(metavar="[RUN]", help="A run directory.")] = LATEST,
     cluster: Annotated[str | None, typer.Option(help="Only runs and canaries on this cluster.")] = None,
     runs: Annotated[Path, typer.Option(help="Where runs are looked for.")] = Path("runs"),
     port: Annotated[int, typer.Option(min=0, max=65535, help="Port of loopback; 0 takes a free one.")] = PORT,

@@ -132,5 +132,5 @@ def _endpoint_line(row: Row, *, has_receivers: bool) -> str:
 
 
 def _receiver_line(row: Row) -> str:
-    mark = "ok     " if row["ok"] else "FAILED "
-    return f"{mark}{row['name']} {row['answer']}{': ' if row['said'] else ''}{row['said']}"
+    mark = "ok" if row["ok"] else "FAILED"
+    return f"{mark:<8}{row['name']} {row['answer']}{': ' if row['said'] else ''}{row['said']}"

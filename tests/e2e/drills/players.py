@@ -17,8 +17,8 @@ from tests.helpers.blackstart import wait_until
 TOLERANCE_S = 2.0
 RETURN_S = 5.0 + TOLERANCE_S
 """From a restart to the load's recovery: requests to a deleted pod's address wait for the load's timeout."""
-LATENCY_KEY = '"latency":'
-"""Every page has this figure, whatever the fault is."""
+KEYS_OF_EVERY_PAGE = ('"latency":', '"command":')
+"""They are there whatever the fault is."""
 
 
 def hidden_drill(fault, select):
@@ -129,7 +129,7 @@ def assert_nothing_was_given_away(verdict, player):
     terminal = terminal[terminal.index("A drill with a hidden fault") :]
     assert player.seen
     for text in (*player.seen, terminal):
-        text = text.replace(LATENCY_KEY, "")
+        text = re.sub("|".join(KEYS_OF_EVERY_PAGE), "", text)
         for secret in (fault["name"], verdict["title"], f'"{fault["kind"]}"', f"{fault['kind']} on", "seed"):
             assert secret not in text, text.partition(secret)[0][-200:] + secret
 

@@ -110,7 +110,7 @@ def test_reminders_leave_out_muted_alarms() -> None:
     assert messages == {12: "a fired, b fired", 1000: "a firing", 2000: "a firing", 2512: "a cleared"}
 
 
-def test_heartbeats_come_regularly_and_after_alarms() -> None:
+def test_heartbeats_come_regularly_also_between_alarms() -> None:
     queue = NoticeQueue(Store(), "r", BEAT, 30.0)
     assert queue.take(0.0) == (BEAT,)
     queue.told((BEAT,), 0.0)
@@ -118,7 +118,7 @@ def test_heartbeats_come_regularly_and_after_alarms() -> None:
     queue.add(fired(), 29.0)
     assert queue.take(30.0) == (fired(),)
     queue.told((fired(),), 30.0)
-    assert queue.take(60.0) == (BEAT,)
+    assert queue.take(30.0) == (BEAT,)
 
 
 def test_alertmanager_hears_of_an_alarm_each_minute_and_once_of_its_end() -> None:

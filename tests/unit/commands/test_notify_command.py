@@ -36,10 +36,10 @@ def test_a_test_alarm_goes_to_each_receiver_and_secrets_go_nowhere(
         ill.said = f"nobody knows /{SECRET}"
         hook = {"name": "well", "webhook": well.url + "/${HOOK}"}
         assert cli.run(["canaries", "--test", "--notify", written(tmp_path, hook)]) == 0
-        assert capfd.readouterr().out == "ok     well answered 200: ok\n"
+        assert capfd.readouterr().out == "ok      well answered 200: ok\n"
         both = written(tmp_path, hook, {"name": "ill", "webhook": ill.url + "/${HOOK}"})
         assert cli.run(["canaries", "--test", "--notify", both]) == 1
-        assert capfd.readouterr().out.splitlines()[1] == "FAILED ill answered 403: nobody knows ***"
+        assert capfd.readouterr().out.splitlines()[1] == "FAILED  ill answered 403: nobody knows ***"
         assert [each.path for each in well.heard] == [f"/{SECRET}"] * 2
         assert well.heard[0].body["state"] == "test"
 

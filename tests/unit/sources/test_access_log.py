@@ -195,7 +195,7 @@ def test_a_trial_describes_the_last_lines_and_changes_nothing(site: Site) -> Non
     site.write(line(request="GET /old"), line() * 199, line(request="GET /users/7"), "half")
     assert site.log.trial() == (
         "its last 200 lines are in the combined format, with 2 routes,"
-        " and without request times: every 499 counts as unanswered"
+        " and without request times, so a client that has given up (499) counts as an error"
     )
     assert together(site.count().values()).total == 201
     site.write("junk\n" * 101)

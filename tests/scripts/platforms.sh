@@ -15,7 +15,7 @@ for platform in aarch64-apple-darwin x86_64-pc-windows-msvc; do
 done
 
 # Real nodes, and what starts and breaks them.
-linux_only='^(chaos/machines/agent/|cluster/(real/(fdatasync|scheduling|world)\.py|store/files\.py|runtime/swarm/))'
+linux_only='^(chaos/machines/(agent/|weight/(groups|obstacles)\.py)|cluster/(real/(fdatasync|scheduling|world)\.py|store/files\.py|runtime/swarm/))'
 .venv/bin/mypy --platform darwin --no-warn-unreachable --no-warn-unused-ignores --no-error-summary --cache-dir "$home/mypy" >"$home/errors" || [ $? = 1 ]
 grep -qE "$linux_only" "$home/errors" || { echo "mypy did not see even Linux's own calls" >&2; exit 1; }
 if grep -vE "$linux_only" "$home/errors"; then exit 1; fi

@@ -233,7 +233,13 @@ STEPS = {
             slow(f"-n 2 tests/e2e/places {PODS}/test_chart_values.py"),
             "canaries/places chaos/kubernetes/chart",
         ),
-        Step("search", 12, slow("-n 3 tests/e2e/search"), "chaos/search"),
+        Step("search", 13, slow("-n 3 tests/e2e/search -k 'not known_weakness'"), "chaos/search"),
+        Step(
+            "search-causes",
+            12,
+            slow("tests/e2e/search -k known_weakness"),
+            "chaos/search/{control.py,inquiry.py,playbook_shrinker.py,reliability.py,trials.py,violations.py}",
+        ),
         Step(
             "slow-units",
             7,

@@ -190,7 +190,7 @@ def _response(step: ResponseStep, verdict: Verdict) -> FigureValue:
         return FigureValue(took_s, span(took_s))
     if not step.is_measured(incident):
         return FigureValue(None, NOT_RECORDED)
-    return FigureValue(math.inf if incident.is_over else None, NOT_IN_THIS_RUN)
+    return FigureValue(math.inf, "never") if incident.is_over else FigureValue(None, NOT_IN_THIS_RUN)
 
 
 def _failed(verdict: Verdict) -> FigureValue:

@@ -46,7 +46,7 @@ def _rules(state: PageState, plan: Plan) -> list[str]:
         rules.append(f"From the first harm, {listed(tasks)}.")
     settings = plan.extra["drill"]
     if limit := settings.get("limit"):
-        rules.append(f"You have {limit} to repair the fault.")
+        rules.append(f"You have {limit} to repair the fault, from its injection.")
     rules.append(f"The drill ends once the load has been healthy again for {span(settings['well_for'])}.")
     rules.append("A repair that loses data fails it.")
     if plan.on_copy:

@@ -8,6 +8,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Literal
@@ -527,4 +528,4 @@ class CanaryWatch:
 
 def clock(wall_s: float | None = None) -> str:
     """A local time as HH:MM:SS, for log lines; by default the present."""
-    return time.strftime("%H:%M:%S", time.localtime(wall_s))
+    return f"{datetime.fromtimestamp(time.time() if wall_s is None else wall_s).astimezone():%H:%M:%S}"

@@ -29,7 +29,7 @@ WIDTH = 6
 """Width of the longest bar."""
 SHOWN = {"availability": "load\nanswered", "writes": "writes\nback", "whole": "fully\nreplicated"}
 """The figures of the table, and their titles."""
-SHOWN_OF_DRILLS = {"time_to_acknowledged": "noticed", "time_to_mitigated": "mitigated"}
+SHOWN_OF_DRILLS = {"time_to_acknowledged": "acknowledged", "time_to_mitigated": "mitigated"}
 
 
 @app.command()

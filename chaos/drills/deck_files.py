@@ -11,6 +11,7 @@ from chaos.audit.model.layout import Layout, Traffic, role_of
 from chaos.audit.planning import playbooks
 from chaos.audit.planning.series import BASELINE
 from chaos.drills.deck import DeckMaker, Document, Incident
+from chaos.machines.docker.compose import compose_command
 from loadgen.journey.file import parse
 from loadgen.urls import routes_of
 from reports.phrases import capitalised
@@ -105,6 +106,6 @@ def _runbook(project: Project, layout: Layout) -> str:
     for name, service in layout.services.items():
         if service.store is not None and service.store.data:
             lines.append(f"- {name} ({service.store.kind}) keeps its data in {service.store.data}.")
-    lines += [f"- Customers use {route}." for route in routes_of(list(layout.traffic.urls))]
-    commands = ["docker compose ps -a", "docker compose logs --tail=20 SERVICE", "ls -l history"]
+    compose = "docker-compose" if compose_command() == ("docker-compose",) else "docker compose"
+    commands = [f"{compose} ps -a", f"{compose} logs --tail=20 SERVICE", "ls -l history"]
     return "\n".join([*lines, "", "To look around:", "", *(f"    {command}" for command in commands), ""])

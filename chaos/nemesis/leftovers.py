@@ -13,6 +13,7 @@ import os
 import re
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -68,7 +69,9 @@ def collect(marks: OwnerMarks, *, engine: Any = None, run: Run | None = None) ->
     if privileged is not None:
         kinds["nft"] = lambda: ruleset(privileged)
     if engine is not None:
-        kinds["containers"] = lambda: (f"{c.name} {c.id[:12]}" for c in engine.containers.list(all=True))
+        # Others remove containers meanwhile.
+        containers = partial(engine.containers.list, all=True, ignore_removed=True)
+        kinds["containers"] = lambda: (f"{c.name} {c.id[:12]}" for c in containers())
         kinds["networks"] = lambda: (f"{n.name} {n.id[:12]}" for n in engine.networks.list())
         kinds["volumes"] = lambda: (v.name for v in engine.volumes.list())
     snapshot: Snapshot = {}

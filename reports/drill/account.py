@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -16,6 +17,9 @@ from reports.phrases import sentence
 from reports.rundir import Event, FaultRecord, Plan, Verdict
 from reports.rundir.entries import Entry
 from reports.rundir.verdict import Incident
+
+MITIGATED = "Mitigated"
+NOT_COUNTED = "(outside the drill, so it does not count)"
 
 
 class Truth(NamedTuple):
@@ -68,8 +72,15 @@ class Account:
 
     def timeline(self) -> list[Row]:
         measured = MeasuredRows(was_injected=self.was_injected).of(self.events)
-        rows = [*measured, *self._harm(), *map(row_of_entry, self.entries)]
-        return sorted(rows, key=lambda row: row.wall)
+        rows = [*measured, *self._harm(), *map(self._row_of, self.entries)]
+        # The last request that failed may have been sent just before the repair, which is to come first.
+        return sorted(rows, key=lambda row: (math.floor(row.wall), row.label == MITIGATED, row.wall))
+
+    def _row_of(self, entry: Entry) -> Row:
+        row = row_of_entry(entry)
+        if entry.mark not in marks.TIMED or entry.is_early or entry in marks.counting(self.entries, self.events):
+            return row
+        return row._replace(text=f"{row.text} {NOT_COUNTED}".lstrip())
 
     def _harm(self) -> Iterator[Row]:
         incident = self.incident
@@ -78,7 +89,7 @@ class Account:
         began = max(incident.zero_wall + incident.harm_s, self._injection["wall"])  # its time is rounded
         yield Row(began, "harm", "Harm", "The first request that failed or was slow was sent.")
         if incident.mitigated_s is not None:
-            yield Row(began + incident.mitigated_s, "end", "Mitigated", "From now on, the load was healthy again.")
+            yield Row(began + incident.mitigated_s, "end", MITIGATED, "From now on, the load was healthy again.")
 
     def moments(self) -> dict[str, float]:
         """The times of the fault, the repair and the recovery, as far as they have happened."""
@@ -121,7 +132,7 @@ class Account:
         return Truth(sentence(f"“{fault.name}”: {what}"), command)
 
     def marked(self, mark: str) -> list[Row]:
-        return [row_of_entry(entry) for entry in self.entries if entry.mark == mark]
+        return [self._row_of(entry) for entry in self.entries if entry.mark == mark]
 
     def open_items(self) -> list[str]:
         return marks.open_items(self.settings.get("open_items", ()), self.entries)

@@ -107,7 +107,9 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
     first_s = min([*times_s, seen_s + LINE_S])
     harm_s = max(injected_s, first_s)  # a request that was under way is hurt from the injection on
     mitigated_s = None if mitigation is None else round(max([*times_s, harm_s]) - harm_s, 3)
-    tally = meter.tally(first_s, until_s)
+    # Exactly until the last one that suffered, or a total outage would seem to have spared some requests.
+    last_s = until_s if mitigated_s is None else harm_s + mitigated_s + ROUNDING_S
+    tally = meter.tally(first_s, last_s)
     measured = replace(
         incident,
         harm_s=round(harm_s, 3),
@@ -115,8 +117,7 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
         sent=tally.requests,
         failed=tally.failed,
         slow=tally.slow,
-        # Exactly until the last one that suffered, or a total outage would seem to have spared some requests.
-        routes=meter.by_route(first_s, until_s if mitigated_s is None else harm_s + mitigated_s + ROUNDING_S),
+        routes=meter.by_route(first_s, last_s),
         unsent=sum(count for second, count in sources.skipped.items() if harm_s - 1 <= second < until_s),
     )
     return measured, harm_s

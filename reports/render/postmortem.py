@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 
-from reports.drill import marks, summary
+from reports.drill import summary
 from reports.drill.account import Account
 from reports.drill.player_steps import UNSEEN, PlayerStep
 from reports.drill.steps import GRADE_WORDS, STEPS, losses
@@ -18,7 +18,6 @@ from reports.rundir.verdict import RouteImpact
 
 CHART = "postmortem.svg"
 """The file beside the draft."""
-NOT_COUNTED = " (outside the drill, so it does not count)"
 
 
 def postmortem(account: Account) -> str:
@@ -105,8 +104,7 @@ def _diagnosis(account: Account) -> list[str]:
     causes = account.marked("cause-found")
     if not causes:
         return ["The team wrote down no diagnosis."]
-    timely = {entry.wall for entry in marks.counting(account.entries, account.events)}
-    lines = [f"{row.clock}: {row.text}{'' if row.wall in timely else NOT_COUNTED}" for row in causes]
+    lines = [f"{row.clock}: {row.text}" for row in causes]
     parts = ["The team's diagnosis:", bullets(lines)]
     if account.incident.cause_s is not None:
         parts.append(sentence(GRADE_WORDS[account.incident.cause_grade]))
@@ -140,7 +138,7 @@ def _earlier_items(account: Account) -> list[str]:
     earlier = account.settings.get("open_items", ())
     if not earlier:
         return []
-    return ["### Left open by the last drill", "\n".join(_item(account, text) for text in earlier)]
+    return ["### Left open by earlier drills", "\n".join(_item(account, text) for text in earlier)]
 
 
 def _item(account: Account, text: str) -> str:

@@ -135,10 +135,14 @@ class Display:
 
     def __enter__(self) -> Display:
         if redraws(self.console):
-            self._live = Live(get_renderable=self.picture, console=self.console, refresh_per_second=4, transient=True)
-            self._live.start()
+            self._start_live()
         threading.Thread(target=self._break_silence, daemon=True).start()
         return self
+
+    def _start_live(self) -> None:
+        """Always a new one: one that is started again erases as many lines above it as it has had before."""
+        self._live = Live(get_renderable=self.picture, console=self.console, refresh_per_second=4, transient=True)
+        self._live.start()
 
     def __exit__(self, *_: object) -> None:
         self._over.set()
@@ -180,7 +184,13 @@ class Display:
         """Prompt the user; None without a terminal or on timeout."""
         if not (sys.stdin.isatty() and self.console.is_terminal):
             return None
-        return ask_terminal(self.console, self._live, prompt, timeout_s)
+        if self._live is None:
+            return ask_terminal(self.console, prompt, timeout_s)
+        self._live.stop()
+        try:
+            return ask_terminal(self.console, prompt, timeout_s)
+        finally:
+            self._start_live()
 
     def picture(self) -> RenderableType:
         with self._lock:
@@ -273,18 +283,11 @@ def spark(values: list[int]) -> str:
     return "".join(BARS[round((len(BARS) - 1) * value / top)] if top else BARS[0] for value in values)
 
 
-def ask_terminal(console: Console, live: Live | None, prompt: str, timeout_s: float) -> str | None:
-    """Suspend the live display, prompt the user, and return the line typed; None on timeout."""
-    resume: Callable[[], None] = lambda: None  # noqa: E731
-    if live is not None:
-        live.stop()
-        resume = live.start
-    try:
-        console.print(f"[bold yellow]?[/bold yellow] {escape(prompt)} [dim](Enter to go on, n to stop the run)[/dim]")
-        ready, _, _ = select.select([sys.stdin], [], [], timeout_s)
-        return sys.stdin.readline() if ready else None
-    finally:
-        resume()
+def ask_terminal(console: Console, prompt: str, timeout_s: float) -> str | None:
+    """Prompt the user, and return the line typed; None on timeout."""
+    console.print(f"[bold yellow]?[/bold yellow] {escape(prompt)} [dim](Enter to go on, n to stop the run)[/dim]")
+    ready, _, _ = select.select([sys.stdin], [], [], timeout_s)
+    return sys.stdin.readline() if ready else None
 
 
 def quiet(event: dict[str, Any]) -> bool:

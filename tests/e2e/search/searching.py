@@ -21,7 +21,7 @@ def set_up(project, system, **variables):
     return project.blackstart
 
 
-def found(blackstart):
-    code, record = blackstart.call(*SEARCH, "--shrink-for", "0s", "--repeat", "0", "--json", timeout_s=1200)
+def found(blackstart, shrink_for="0s"):
+    code, record = blackstart.call(*SEARCH, "--shrink-for", shrink_for, "--repeat", "0", "--json", timeout_s=1200)
     assert code == 1, blackstart.said()
     return record["violation"]

@@ -48,7 +48,7 @@ def test_an_audit_passes_its_twin_that_syncs(project):
 def test_a_search_finds_the_one_fault_through_which_postgresql_loses_writes_without_synchronous_commit(project):
     # With the usual delay, a power cut now and then loses nothing.
     blackstart = set_up(project, "postgresql", SYNCHRONOUS_COMMIT="off", WAL_WRITER_DELAY="10s")
-    violation = found(blackstart)
+    violation = found(blackstart, shrink_for="3m")
     assert (violation["kind"], len(violation["faults"])) == ("durability", 1)
     code, repeated = blackstart.call("run", violation["playbook"], *ON_A_COPY, "--repeat", "3", "--json", timeout_s=600)
     assert (code, len(repeated["plays"])) == (1, 3), blackstart.said()

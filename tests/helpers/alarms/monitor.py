@@ -86,7 +86,7 @@ class Monitor:
         clocks = {
             "boot_s": lambda: self.now,
             "wall_of": lambda boot: boot,
-            "time": SimpleNamespace(time=lambda: self.now, strftime=str),
+            "time": SimpleNamespace(time=lambda: self.now),
         }
         self._open.enter_context(patch.multiple("canaries.monitor.loop", **clocks))
         self._open.enter_context(patch("canaries.sources.feed.Readers", lambda _: self.sources))

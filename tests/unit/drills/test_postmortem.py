@@ -103,7 +103,7 @@ def test_the_next_drill_lists_what_the_last_one_has_left_open(tmp_path):
     items = items_left_open(first.path.parent, "")
     assert (items, items_left_open(first.path.parent, "/another/targets.yaml")) == (["Add an alert"], [])
     _, second = play(tmp_path, outage(0, 10), open_items=items)
-    assert "### Left open by the last drill\n\n- [ ] Add an alert\n" in second.postmortem.read_text()
+    assert "### Left open by earlier drills\n\n- [ ] Add an alert\n" in second.postmortem.read_text()
 
 
 def test_a_recheck_writes_the_draft_of_a_drill_whose_controller_was_killed(tmp_path):

@@ -42,7 +42,7 @@ class Rig:
     def __init__(self, out: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.out, self.now, self.probes = out, time.time() // 300 * 300 - 20 * 86400, list[Probe]()
         monkeypatch.setattr("canaries.monitor.loop.boot_s", lambda: self.now)
-        monkeypatch.setattr("canaries.monitor.loop.time", SimpleNamespace(time=lambda: self.now, strftime=str))
+        monkeypatch.setattr("canaries.monitor.loop.time", SimpleNamespace(time=lambda: self.now))
         monkeypatch.setattr("canaries.monitor.loop.wall_of", lambda boot: boot)
         self.start()
 

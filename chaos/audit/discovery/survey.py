@@ -79,7 +79,7 @@ class Discovery:
         self._runner.times.begin("first start")
         startup = self._runner.start()
         self._runner.times.begin("discovery")
-        for _ in self._sandbox.project.services:  # a job, such as a migration, shows that it is one only by ending
+        for _ in range(len(self._sandbox.project.services) + 1):
             self._sandbox.say("looking at ports, data stores and connections")
             self.gaps.clear()
             self._runner.layout = Layout(self._services(wanted), wanted)
@@ -87,7 +87,7 @@ class Discovery:
             load_found(self._runner.layout.traffic)
             loaded_wall_s = timekeeping.wall_s()
             self._play_baseline()
-            if self._sandbox.running().keys() == self._runner.layout.services.keys():
+            if not self._has_changed():
                 break
             startup.run()
         self._learn_from_baseline()
@@ -115,6 +115,14 @@ class Discovery:
         if not services:
             raise Deviation("no service of the project keeps running")
         return services
+
+    def _has_changed(self) -> bool:
+        """Whether a job has ended since the services were looked at, or one that declares no port has opened one."""
+        running, services = self._sandbox.running(), self._runner.layout.services
+        if running.keys() != services.keys():
+            return True
+        portless = [name for name, service in services.items() if not service.port]
+        return any(self._kind_and_port(name, running[name][0])[1] for name in portless)
 
     def _service(self, name: str, containers: list[Container]) -> Service:
         container = containers[0]

@@ -48,6 +48,16 @@ def test_only_the_first_copy_migrates_and_its_clones_find_the_same_flaw(copies):
     assert [bool(control.noticed_by) for control in result.controls] == [True, True]
 
 
+def test_a_service_that_declares_no_port_and_opens_one_late_is_looked_at_again():
+    class Undeclared(Copies):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            self.project.services["db"]["expose"] = []
+
+    result = audit(Deployment(only="power-off:db", start_s=4.0), source=Undeclared)
+    assert (labels_of(result), result.verdict) == ([], "passed")
+
+
 class KeepsItsKeyInTheContainer(Web):
     """Its first start makes a key, and notes in its volume that it has."""
 

@@ -355,18 +355,16 @@ def _shrink(failing: Scenario, name: str, out: Path, *, as_json: bool) -> int:
     playbook.write_text(to_yaml(scenario, head))
     picture.write_text(draw(scenario, module))
     run, verdict = play_recorded(scenario, module, name, out)
-    violation = Violation(
-        kind=finding.prop,
-        seed=seed,
-        why=f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}",
-        first_faults=found.before,
-        faults=list(map(_in_words, scenario.method)),
-        run=str(run.path),
-        played=1,
-        failed=int(verdict.verdict == "failed"),
-    )
-    about = violation.lines(f"blackstart run {shlex.quote(str(playbook))}")
-    lines = [violation.why, in_plain_words(finding.prop), *about, f"picture: {picture}"]
+    lines = [
+        f"{finding.prop} at {finding.at_s:.3f} s: {finding.text}",
+        in_plain_words(finding.prop),
+        f"shrunk from {found.before} to {counted(len(scenario.method), 'fault')}:",
+        *(f"  {_in_words(action)}" for action in scenario.method),
+        f"the verdict of its game day: {verdict.verdict}",
+        f"play it again: blackstart run {shlex.quote(str(playbook))}",
+        f"report: {run.report}",
+        f"picture: {picture}",
+    ]
     show_result("failed", lines, results(beside_json=as_json), wraps=False)
     if as_json:
         body = {

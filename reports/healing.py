@@ -123,7 +123,11 @@ def sentences(healing: Healing | None, faults: Sequence[FaultRecord]) -> list[st
         return []
     told = [text for fault in _judged(faults) if (text := _response(healing, fault))]
     told += [cost_in_words(cost) for cost in healing.rollouts]
-    told += [f"{death.node} {death.text}. Its last line: {death.last_lines[-1]}" for death in last_deaths(healing)]
+    with_lines = last_deaths(healing)
+    told += [f"{death.node} {death.text}. Its last line: {death.last_lines[-1]}" for death in with_lines]
+    if not with_lines:
+        deaths = {event.node: event for event in healing.events if event.state == "died"}
+        told += [f"{death.node} {death.text}." for death in list(deaths.values())[:DEATHS_SHOWN]]
     if healing.unseen and any(event.state == "died" for event in healing.events):
         told.append(sentence(healing.unseen))
     return told

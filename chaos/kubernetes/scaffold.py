@@ -15,6 +15,7 @@ from chaos.kubernetes.permissions import require_namespace
 from chaos.kubernetes.pods import Pod, lag_s, selects
 from chaos.kubernetes.settings import Kubernetes, from_flags
 from chaos.kubernetes.site import Site
+from loadgen.journey.site import origin_of
 
 SLACK_S, START_S = 5, 30
 """Added to what the probes' settings allow: for the kubelet's report, and for a container's start."""
@@ -25,10 +26,10 @@ kubernetes:
   # Without Blackstart's image, pods can only be replaced. With it, agents run as root on their nodes.
   {image}
   allow-rollout: ${{ALLOW_ROLLOUT:-false}}  # a rollout changes a Deployment's pod template
-  # restart-before-reading: [{role}]  # with a journey: caches that could hide a lost write
+  # restart-before-reading: [{workload}]  # with a journey: caches that could hide a lost write
 nodes:
 {nodes}
-# With a load, the verdict also covers requests. A 'journey' or a 'client' also finds lost writes.
+# With a load, the verdict also covers requests. A 'client', or 'init --journey FILE', also finds lost writes.
 {load}
 """
 PLAYBOOK = """{comment}title: {title}
@@ -48,7 +49,7 @@ SERVED_LATER = '# With a load: - {name: served, query: availability, tolerance: 
 SERVED_ALWAYS = '- {name: served, query: availability, tolerance: ">= 1", mode: continuous}'
 
 
-def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
+def files(settings: Kubernetes, journeys: Sequence[str] = ()) -> Iterator[tuple[str, str]]:
     """Names and contents; the target file first."""
     lines = []
     samples: dict[str, Pod] = {}
@@ -69,7 +70,8 @@ def files(settings: Kubernetes) -> Iterator[tuple[str, str]]:
     if not samples:
         raise InputError(f"no workload in the namespace {settings.namespace} has a pod that can be a target")
     urls = {role: url for role, pod in samples.items() if (url := _url_of(pod, services))}
-    yield "targets.yaml", _target_file(settings, lines, min(samples), list(urls.values()))
+    load = _load(settings, list(urls.values()), journeys)
+    yield "targets.yaml", _target_file(settings, lines, samples[min(samples)].workload, load)
     for role, pod in samples.items():
         yield from _playbooks(role, pod, has_agents=settings.has_agents, is_requested=role in urls)
 
@@ -101,15 +103,23 @@ def _url_of(pod: Pod, services: Sequence[Json]) -> str:
     return ""
 
 
-def _target_file(settings: Kubernetes, nodes: Sequence[str], role: str, urls: Sequence[str]) -> str:
-    image = f"image: {json.dumps(settings.image)}" if settings.image else "# image: REGISTRY/blackstart:TAG"
-    load = f"load: {{urls: {json.dumps(list(urls) or ['http://SERVICE/'])}}}"
+def _load(settings: Kubernetes, urls: Sequence[str], journeys: Sequence[str]) -> str:
+    """The target file's line, as a comment if it cannot work yet."""
+    urls_or_example = list(urls) or ["http://SERVICE/"]
+    load = f"load: {{urls: {json.dumps(urls_or_example)}}}"
+    if journeys:
+        load = f"load: {{journey: {json.dumps(list(journeys))}, host: {json.dumps(origin_of(urls_or_example[0]))}}}"
     if not urls:
-        load = f"# {load}  # no pod has an HTTP probe that would show one"
-    elif not settings.image:
-        load = f"# {load}  # it runs in the cluster, and so needs the image"
+        return f"# {load}  # no pod has an HTTP probe that would show one"
+    if not settings.image:
+        return f"# {load}  # it runs in the cluster, and so needs the image"
+    return load
+
+
+def _target_file(settings: Kubernetes, nodes: Sequence[str], workload: str, load: str) -> str:
+    image = f"image: {json.dumps(settings.image)}" if settings.image else "# image: REGISTRY/blackstart:TAG"
     where = {"context": json.dumps(settings.context), "namespace": json.dumps(settings.namespace)}
-    return TARGETS.format(**where, image=image, nodes="\n".join(nodes), role=role, load=load)
+    return TARGETS.format(**where, image=image, nodes="\n".join(nodes), workload=workload, load=load)
 
 
 def _playbooks(role: str, pod: Pod, *, has_agents: bool, is_requested: bool) -> Iterator[tuple[str, str]]:
@@ -153,8 +163,11 @@ def _healing_limits_s(pod: Pod) -> dict[str, int]:
     return limits_s
 
 
-def first_files(flags: Mapping[str, str]) -> dict[str, str]:
-    """For ``init``: a target file and then playbooks for the namespace that its flags name, by file name."""
+def first_files(flags: Mapping[str, str], journeys: Sequence[str]) -> dict[str, str]:
+    """For ``init``: a target file and then playbooks for the namespace that its flags name, by file name.
+
+    ``journeys`` are paths from the target file's directory.
+    """
     if not flags.keys() >= {"context", "namespace"}:
         raise InputError("for Kubernetes, give --context and --namespace")
-    return dict(files(from_flags(flags["context"], flags["namespace"], flags.get("image"))))
+    return dict(files(from_flags(flags["context"], flags["namespace"], flags.get("image")), journeys))

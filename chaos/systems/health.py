@@ -294,7 +294,9 @@ class TargetHealth:
             self._checked_wall_s[name] = began_wall_s if process == self._processes[name] else 0.0
             if process is not None:
                 if self._processes[name] not in (None, process) and name not in self._ours:
-                    self._emit("note", text=f"{name} has restarted, but not by a fault")
+                    # An orchestrator restarts nodes because of a fault, too.
+                    but = "" if isinstance(self._machine, Orchestrated) else ", but not by a fault"
+                    self._emit("note", text=f"{name} has restarted{but}")
                 self._processes[name] = process
             if bool(why) != bool(self.trouble[name]):
                 self._emit("node", node=name, state="down" if why else "up", detail=why or "healthy")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import tempfile
 from pathlib import Path
@@ -49,11 +50,13 @@ def init(
     """Write target files, playbooks and a deck of drills for a Compose project, from a look at a private copy; or the
     first two for a Kubernetes namespace. Overwrites nothing."""
     if flags := remote.flags_of(context, namespace, image):
-        if any((files, urls, openapi, locustfile, journeys, profiles, skipped, allowed, bad_release)):
-            raise InputError(f"--{min(flags)} goes with none of the options for Compose")
+        if any((files, urls, openapi, locustfile, profiles, skipped, allowed, bad_release)):
+            hint = "For Kubernetes, it takes only --context, --namespace, --image, --journey and --out."
+            raise InputError(f"--{min(flags)} goes with none of the options for Compose", hint=hint)
         from chaos.kubernetes.scaffold import first_files
 
-        targets, playbook, *_ = write_new(first_files(flags), out)
+        paths = [os.path.relpath(journey, out) for journey in journeys or ()]
+        targets, playbook, *_ = write_new(first_files(flags, paths), out)
         print(f"To see what one would do: blackstart plan {playbook} --targets {targets}")
         return
     subject = Subject(files, profiles, skipped, allowed, cpu_weight=False)

@@ -221,7 +221,10 @@ def test_init_takes_its_url_from_an_http_probe(namespace):
         pod.container().update(readinessProbe=probe, ports=[{"name": "http", "containerPort": 8080}])
     namespace.objects |= {"services": [service("cache", 6379, 6379), service("web", 80, 8080)]}
     namespace.objects["namespaces"] = [{"metadata": {"name": "shop"}}]
-    files = dict(scaffold.files(Kubernetes(context="c", namespace="shop", image="i")))
+    settings = Kubernetes(context="c", namespace="shop", image="i")
+    with_journey = dict(scaffold.files(settings, ["../orders.yaml"]))["targets.yaml"]
+    assert 'load: {journey: ["../orders.yaml"], host: "http://web"}' in with_journey.splitlines()
+    files = dict(scaffold.files(settings))
     assert '\nload: {urls: ["http://web/up"]}' in files["targets.yaml"]
     assert list(files)[1:] == ["evict.web.yaml", "rollout.web.yaml", "hang.web.yaml"]
     assert "healing: {out-of-service: 12s}" in files["hang.web.yaml"]

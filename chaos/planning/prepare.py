@@ -94,7 +94,7 @@ class Prepared:
     unworkable: tuple[str, ...] = ()
     """Reasons why the run could never be valid. If any, it does not start."""
     promises: Promises | None = None
-    """What the target file promises."""
+    """What the target file promises, to be shown."""
     limits_s: tuple[float, ...] = ()
     """The ``for`` of each fault of a drill, drawn or not."""
     runbook: str = ""

@@ -214,7 +214,8 @@ class Violation(msgspec.Struct, kw_only=True):
             return ""
         if self.repeats > REPEATS_MAX:
             return f"it is too rare for a test: one failure would be likely only in {self.repeats:,} runs"
-        return f"play it with --repeat {self.repeats}: while the bug is there, one of them fails 19 times in 20"
+        chance = "at least one run fails with a probability of 95 %"
+        return f"play it with --repeat {self.repeats}: while the bug is there, {chance}"
 
     def findings(self) -> list[str]:
         """What is known of its cause and its rate, as clauses."""
@@ -224,7 +225,7 @@ class Violation(msgspec.Struct, kw_only=True):
 
     def description(self) -> str:
         """That of its playbook."""
-        return " ".join(map(sentence, [self.why, *self.findings()]))
+        return " ".join(map(sentence, [f"a search saved this after a run in which {self.why}", *self.findings()]))
 
     def lines(self, command: str, why_not_shrunk: str = "") -> Iterator[str]:
         """What people read about it. ``command`` plays it again."""
@@ -324,6 +325,8 @@ class Result(msgspec.Struct, kw_only=True):
             yield f"failover of {role}: {'none' if seconds is None else f'{seconds:g} s'}"
         if self.undrawn and self.violation is None:
             yield f"never drawn: {'; '.join(self.undrawn)}"
+        if self.violation is not None and len(self.coverage.faults) > 1:
+            yield "a violation ends the search, and may hide others: search again after the repair"
         for play in self.false_starts:
             yield f"never began, and was played again: {play.run}: {play.why}"
         for other in self.others:

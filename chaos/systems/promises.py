@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from blackstart.errors import InputError
 from blackstart.history import EVENTUAL
 from blackstart.nodes import NodeRef, select
@@ -34,6 +36,13 @@ def promises_of(targets: TargetFile, nodes: Sequence[NodeRef]) -> Promises | Non
         lagging=[node for node, role in roles.items() if role.read_only or models[node] not in STRICT],
         loss_window_s=targets.durability or 0.0,
     )
+
+
+def as_written(promises: Promises | None, targets: TargetFile) -> Promises | None:
+    """For people: without the model that stands in for ``consistency: none``."""
+    if promises is None or targets.consistency != ONLY_DURABILITY:
+        return promises
+    return replace(promises, consistency=dict.fromkeys(promises.consistency, "only durability"))
 
 
 def refuse_before_start(targets: TargetFile) -> None:

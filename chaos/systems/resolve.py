@@ -40,7 +40,7 @@ from chaos.systems.health import groups_of
 from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.load import canary_zones, check_load
 from chaos.systems.moments import observable, why_unobservable
-from chaos.systems.promises import promises_of
+from chaos.systems.promises import as_written, promises_of
 from loadgen.urls import RATE_MAX
 from reports.checkers.workloads.registry import DEFAULT
 from reports.customers import is_of_customers
@@ -166,7 +166,8 @@ def prepare_external(
         if resolved.targets.load.client:
             alarm_zones = sorted({node.az for node in select(resolved.targets.load.select, nodes)})
         check_alarms(playbook, alarm_zones)
-    return replace(prepared, promises=promises, on_copy=on_copy, unworkable=prepared.unworkable + unwatchable)
+    shown = as_written(promises, resolved.targets)
+    return replace(prepared, promises=shown, on_copy=on_copy, unworkable=prepared.unworkable + unwatchable)
 
 
 def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, *, on_copy: bool) -> None:

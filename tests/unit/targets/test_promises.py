@@ -12,7 +12,7 @@ from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from chaos.commands.show import promise_text
 from chaos.systems.file import TargetFile
-from chaos.systems.promises import history_checks, promises_of
+from chaos.systems.promises import as_written, history_checks, promises_of
 from loadgen.workloads.register import Register
 from reports.checkers.evidence import History
 from reports.judge import gather, judge
@@ -252,6 +252,8 @@ def test_the_plan_shows_how_promises_were_understood():
     file = targets("durability: 1, roles: {standby: {read-only: true, consistency: eventual}}")
     expected = "linearizable on primary; eventual on standby (read-only); a fault may lose 1s of writes"
     assert promise_text(promises_of(file, NODES)) == expected
+    file = targets("consistency: none")
+    assert promise_text(as_written(promises_of(file, NODES), file)) == "only durability on primary, standby"
 
 
 @pytest.mark.parametrize(("final", "result"), [("new", "ok"), ("old", "failed")])

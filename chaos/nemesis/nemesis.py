@@ -24,6 +24,7 @@ from blackstart.machine import Machine
 from blackstart.nodes import NOTHING, Disturbance
 from chaos.faults.registry import AnyFault, faults
 from chaos.faults.simulator import Simulator, refusal_by
+from chaos.machines.agent.host import HostError
 from chaos.machines.orchestrated import Orchestrated
 from chaos.nemesis import reaper
 from chaos.nemesis.healing import heal_entry, holders
@@ -250,7 +251,7 @@ class PreparedFault:
 
     def is_over(self) -> bool:
         """Whether the fault has run its course, or an orchestrator has ended it on all its targets."""
-        with suppress(PlatformError, FaultRefused):  # the read-back at its end reports that
+        with suppress(PlatformError, FaultRefused, HostError):  # the read-back at its end reports that
             if self._fault.is_over(self._machine):
                 return True
             if self._orchestrator_ends.has_just_ended_all():

@@ -3,6 +3,7 @@
 import json
 import re
 import socket
+import time
 from datetime import datetime
 from urllib.request import urlopen
 
@@ -13,6 +14,7 @@ from chaos.machines.docker import engine
 from chaos.machines.docker.containers import networks_of
 from chaos.planning.series import unroll
 from chaos.playbook import load
+from reports.metrics import SLOW_S
 from tests.e2e.drills.players import Player, assert_nothing_was_given_away, assert_times_match, customer
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT
@@ -64,15 +66,19 @@ def containers_of(player, service=None):
         return [api.inspect_container(found) for found in api.containers(all=True, filters={"label": labels})]
 
 
-def ordering(player):
+def ordering(player, slow):
+    """Adds to ``slow`` when each order was sent that took long."""
     (address,) = networks_of(containers_of(player, "proxy")[0]).values()
     order = json.dumps({"product": "candle", "note": "for the cellar, in case the power fails"}).encode()
 
     def succeeds():
+        sent = time.time()
         try:
             urlopen(f"http://{address}:8080/orders", order, timeout=3).close()
         except OSError:
             return False
+        if time.time() - sent > SLOW_S:
+            slow.append(sent)
         return True
 
     return succeeds
@@ -137,8 +143,8 @@ def test_doing_nothing_fails(shop, fault):
 @repeated(3)
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_runbook_passes(shop, fault, turn):
-    player = begin(shop, fault, limit_s=120)
-    with customer(ordering(player)) as failures:
+    player, slow = begin(shop, fault, limit_s=120), []
+    with customer(ordering(player, slow)) as failures:
         notice(player, fault)
         player.mark("acknowledged")
         repair = repair_of(player, fault)
@@ -150,7 +156,7 @@ def test_the_runbook_passes(shop, fault, turn):
     assert verdict["verdict"] == "passed", verdict["why"]
     if fault == "disk":
         failures = from_first_refusal_of_the_load(shop, failures)
-    assert_times_match(verdict, player, failures)
+    assert_times_match(verdict, player, failures, slow)
     assert_nothing_was_given_away(verdict, player)
     (draft,) = shop.folder.glob("runs/*/postmortem.md")
     assert FAULTS[fault][1] in draft.read_text()

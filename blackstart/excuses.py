@@ -31,8 +31,10 @@ class Excuse(Enum):
     # Game days.
 
     BUSY_HOST = (
-        "A timing result that failed only while the run waited for cores that other processes had is untested.",
-        "A failure that outlasts the busy period and the load, a wait for a quota, a refusal, or lost data.",
+        "A timing result, or a probe on the load's availability, is untested if it failed only while the run waited "
+        "for cores that other processes had.",
+        "A failure that outlasts the busy period and the load, a wait for a quota, a route that answers an audit "
+        "with errors, or lost data.",
     )
     DAMAGED_NODE = (
         "A node whose files a fault damaged need not be healthy at the end, nor answer requests.",

@@ -78,7 +78,11 @@ class Account:
 
     def _row_of(self, entry: Entry) -> Row:
         row = row_of_entry(entry)
-        if entry.mark not in marks.TIMED or entry.is_early or entry in marks.counting(self.entries, self.events):
+        if entry.mark not in marks.TIMED:
+            return row
+        if entry.is_early:  # its row says so already
+            return row
+        if entry in marks.counting(self.entries, self.events):
             return row
         return row._replace(text=f"{row.text} {NOT_COUNTED}".lstrip())
 

@@ -235,10 +235,12 @@ class Health:
     def _fire(self, last: Run, bad: BadWindows | None, now_s: float) -> Turn | None:
         self._has_outage = self._is_outage(last) and last[-1].counts
         if self._has_outage:
-            why = "a probe has failed" if len(last) == 1 else f"{len(last)} probes in a row have failed"
-            turn = Turn(True, Course(_first_counted_s(last)), (0.0,), why)
+            turn = Turn(True, Course(_first_counted_s(last)), (0.0,), _failures_in_a_row(last))
         elif bad is not None:
-            turn = Turn(True, Course(self._first_failure_s(bad.began_s)), bad.shares)
+            # An outage that begins at a window's end spoils two at once. The share of the newer says little yet.
+            is_one_run = last[0].at_s <= bad.began_s and not any(one.has_success for one in last)
+            why = _failures_in_a_row(last) if is_one_run else ""
+            turn = Turn(True, Course(self._first_failure_s(bad.began_s)), bad.shares, why)
         else:
             return None
         self.course = turn.course
@@ -302,6 +304,10 @@ class Health:
 
 def _failures(rounds: Sequence[Round]) -> int:
     return sum(len(one.failed) for one in rounds)
+
+
+def _failures_in_a_row(run: Run) -> str:
+    return "a probe has failed" if len(run) == 1 else f"{len(run)} probes in a row have failed"
 
 
 def _first_counted_s(run: Run) -> float:

@@ -63,6 +63,23 @@ def test_three_failures_fire_it_and_three_successes_clear_it_unless_failures_are
     assert turns(results) == changes
 
 
+@pytest.mark.parametrize(
+    ("results", "why"),
+    [
+        (".xxx", "3 probes in a row have failed"),
+        ("...xxx", "3 probes in a row have failed"),
+        ("....xx", "2 probes in a row have failed"),
+        (".x..xx", ""),
+    ],
+)
+def test_an_outage_is_called_failures_in_a_row_wherever_in_a_window_it_begins(results, why):
+    health = Health("a", Policy(1, 5, 3), 0.0, 0.9)
+    for second, result in enumerate(results):
+        assert health.look(second) is None
+        health.take(probe_of("a", second, result == "."), counts=True)
+    assert health.look(len(results) - 0.9).why == why
+
+
 def test_the_user_chooses_the_number_and_otherwise_half_a_minute_of_failures_is_enough():
     assert turns("xxxxx", Policy(60, 3600, 3), every_s=60) == ["+1"]
     assert turns("xxxxx", Policy(60, 3600, 3, failures=4), every_s=60) == ["+3"]

@@ -105,11 +105,17 @@ class Account:
         return moments
 
     @property
-    def _recovered_wall(self) -> float | None:
+    def recovered_s(self) -> float | None:
         incident = self.incident
         if incident.harm_s is None or incident.mitigated_s is None:
             return None
-        return incident.zero_wall + incident.harm_s + incident.mitigated_s
+        return incident.harm_s + incident.mitigated_s
+
+    @property
+    def _recovered_wall(self) -> float | None:
+        if self.recovered_s is None:
+            return None
+        return self.incident.zero_wall + self.recovered_s
 
     def repairs(self) -> list[PlayerStep]:
         """The players' steps after which things got better."""

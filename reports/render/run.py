@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 
@@ -19,7 +20,7 @@ from reports.named_results import with_named_results
 from reports.render import logs
 from reports.render.charts import Axis
 from reports.run_claims import decided
-from reports.rundir import CheckResult, FaultRecord, RunDir, RunDirError, Verdict
+from reports.rundir import CheckResult, Event, FaultRecord, RunDir, RunDirError, Verdict
 from reports.rundir.logs import LogLine, read_starts
 from reports.rundir.verdict import AlertRecord
 from reports.violations import times_of
@@ -79,7 +80,27 @@ class ReportedRun:
 
     @cached_property
     def injected(self) -> list[FaultRecord]:
-        return [fault for fault in self.verdict.faults if fault.injected_s is not None]
+        """The faults, as they are drawn."""
+        return [self._until_mitigated(fault) for fault in self.verdict.faults if fault.injected_s is not None]
+
+    def _until_mitigated(self, fault: FaultRecord) -> FaultRecord:
+        """A drill reverts its fault only when the load has been well for a while, long after the players' repair."""
+        account = self.account
+        if account is None or account.recovered_s is None or fault != account.fault:
+            return fault
+        return replace(fault, healed_s=min(account.recovered_s, fault.healed_s or math.inf))
+
+    @cached_property
+    def drawn_events(self) -> Sequence[Event]:
+        """The run's events, in which a drill's fault ends as it does in :attr:`injected`."""
+        events, account = self.evidence.events, self.account
+        if account is None or account.recovered_s is None:
+            return events
+        of_fault = {"event": "fault", "name": account.fault.name}
+        earlier = [event for event in events if event["t"] <= account.recovered_s]
+        later = [event for event in events if event["t"] > account.recovered_s]
+        healed = {**of_fault, "state": "healed", "t": account.recovered_s}
+        return [*earlier, healed, *(event for event in later if not of_fault.items() <= event.items())]
 
     @cached_property
     def alerts(self) -> list[AlertRecord]:

@@ -70,9 +70,9 @@ def steps_s(begin_s: float, end_s: float) -> list[float]:
     return [*range(math.ceil(begin_s), math.ceil(end_s), step_s), end_s]
 
 
-def frames(evidence: Evidence, moments_s: Sequence[float]) -> Iterator[Frame]:
+def frames(evidence: Evidence, events: Sequence[Event], moments_s: Sequence[float]) -> Iterator[Frame]:
     """A frame for each of the ascending moments, made of only what had been recorded by then."""
-    playback = _Playback(evidence)
+    playback = _Playback(evidence, events)
     for at_s in moments_s:
         playback.advance(at_s)
         yield playback.frame(at_s)
@@ -87,11 +87,11 @@ def most_telling(shown: Sequence[Frame]) -> int:
 
 
 class _Playback:
-    def __init__(self, evidence: Evidence) -> None:
+    def __init__(self, evidence: Evidence, events: Sequence[Event]) -> None:
         self._start_boot_s = evidence.run.start_boot_s
         self._state = SystemState(plan=evidence.plan)
         self._seconds: dict[int, CanarySecond] = {}
-        self._events = deque(evidence.events)
+        self._events = deque(events)
         self._probes = deque(sorted(evidence.probes, key=self._recorded_s))
         zones = declared_zones(self._state.nodes)
         self._zones = sorted(zones | {probe.endpoint_az for probe in evidence.probes})

@@ -32,9 +32,9 @@ ROLES = {
 def replay(run: ReportedRun, timeline: Timeline | None) -> Markup:
     """The replay of a run that has nodes, with the ``timeline`` below its slider."""
     axis = run.axis
-    changes = changes_s(run.evidence.events, axis.begin_s, axis.end_s)
+    changes = changes_s(run.drawn_events, axis.begin_s, axis.end_s)
     moments_s = sorted({*steps_s(axis.begin_s, axis.end_s), *changes})
-    shown = list(frames(run.evidence, moments_s))
+    shown = list(frames(run.evidence, run.drawn_events, moments_s))
     drawn = [_drawn(run, frame) for frame in shown]
     still = most_telling(shown)
     lines, numbers = _distinct_lines(drawn)

@@ -39,7 +39,7 @@ def damage(node: str, **states_s: float) -> list[Event]:
 
 
 def chips(evidence: Evidence, name: str, moments_s: list[float]) -> list[NodeChip]:
-    return [node for frame in frames(evidence, moments_s) for node in frame.nodes if node.name == name]
+    return [node for frame in frames(evidence, evidence.events, moments_s) for node in frame.nodes if node.name == name]
 
 
 def report_of(run: RunDir) -> str:
@@ -80,7 +80,8 @@ def test_replicas_are_shown_where_the_watcher_saw_them_until_their_table_is_dele
 
 def test_the_still_is_from_the_middle_of_the_worst_time(tmp_path: Path) -> None:
     events = [*fault("power-off", ["router-a"], 1, 30), *fault("partition", ["storage-a1"], 10, 15)]
-    assert most_telling(list(frames(gather(recorded(tmp_path, events)), range(40)))) == 12
+    evidence = gather(recorded(tmp_path, events))
+    assert most_telling(list(frames(evidence, evidence.events, range(40)))) == 12
 
 
 def test_a_fault_between_two_seconds_has_a_frame(tmp_path: Path) -> None:

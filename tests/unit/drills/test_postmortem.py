@@ -19,11 +19,13 @@ from reports.checkers.promises.strikes import Strike
 from reports.drill.account import Account
 from reports.drill.player_steps import PlayerStep
 from reports.drill.repair import repairs_among, suspects_among
+from reports.render.picture.frames import frames
 from reports.render.postmortem import postmortem
+from reports.render.run import stored_run
 from reports.rundir import read_events
 from reports.rundir.clock import boot_ns
 from reports.rundir.history import SWEEP
-from tests.helpers.platform.drills import PLAYBOOK, outage, play
+from tests.helpers.platform.drills import INJECTED_S, PLAYBOOK, outage, play
 from tests.helpers.platform.smallest_system import Switch
 
 ROUTES = {"POST /orders": outage(3, 33), "GET /": outage(0, 0)}
@@ -53,6 +55,16 @@ def test_it_opens_with_what_customers_met_the_cause_and_the_repair(tmp_path):
     assert "DROP hidden" in run.report.read_text()
     chart = ET.parse(run.postmortem.with_suffix(".svg"))
     assert [text.text.split()[0] for text in chart.findall("{*}text")[:3]] == ["Fault", "Repair", "Recovered"]
+
+
+def test_the_report_draws_the_fault_until_its_mitigation_and_not_until_its_undo(tmp_path):
+    _, run = play(tmp_path, outage(0, 30), actions=[(30, does("restarted", "b"))])
+    shown = stored_run(run.path)
+    (recorded,), (drawn,) = shown.verdict.faults, shown.injected
+    assert drawn.healed_s == pytest.approx(INJECTED_S + 30, abs=0.5)
+    assert recorded.healed_s > drawn.healed_s + 9
+    moments_s = [drawn.healed_s - 1, drawn.healed_s, recorded.healed_s - 0.001]
+    assert [len(frame.faults) for frame in frames(shown.evidence, shown.drawn_events, moments_s)] == [1, 0, 0]
 
 
 def test_it_has_what_was_written_and_follows_later_entries(tmp_path):

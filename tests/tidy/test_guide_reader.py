@@ -53,6 +53,11 @@ def test_numbers_may_differ_but_neither_words_nor_their_order():
     assert first_missing("done\nrun 1", output) == "run 1"
 
 
+def test_a_verdict_may_end_with_the_excuse_of_a_busy_host_but_with_no_other():
+    assert first_missing("It passed.", "It passed; excused: busy-host (it was slow).") is None
+    assert first_missing("It passed.", "It passed; excused: loss-window (one write).") == "It passed."
+
+
 @pytest.mark.parametrize("count", ["3", "10", "100", "0.5", "1,000"])
 def test_a_zero_matches_only_zero(count):
     for line in ("{} of 402 are lost", "lost: {}", "({} lost)", "it lost {}."):

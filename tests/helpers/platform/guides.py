@@ -32,6 +32,8 @@ from tests.helpers.places import ROOT
 BLOCK = re.compile(r"((?:^<!-- .* -->\n)*)^```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
 FILE_NAME = re.compile(r"(?:#|//|--) ([\w./-]+\.\w+)(?::.*)?\n")
 CLUSTER_ID = re.compile(r"\bbs[0-9a-f]{6}\b")
+BUSY_HOST = re.compile(r"; excused: busy-host( \(.*\))?(?=\.$)", re.MULTILINE)
+"""The end of a verdict on a busy machine. Guides show a quiet one."""
 EXIT_CODES = {"FAILED": 1, "INVALID": 3, "ABORTED": 3}
 COMMAND_S = 900.0
 
@@ -80,7 +82,7 @@ def _commands_in(body: str, comments: str) -> list[Command]:
 
 def first_missing(shown: str, output: str) -> str | None:
     """The first line that a guide shows and the output lacks."""
-    text, position = " ".join(output.split()), 0
+    text, position = " ".join(BUSY_HOST.sub("", output).split()), 0
     for line in shown.splitlines():
         for part in line.split("..."):
             match = re.compile(" ".join(map(_pattern_of, part.split()))).search(text, position)

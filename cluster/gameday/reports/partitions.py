@@ -21,7 +21,7 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.core.keys import encode_hash
-from reports.metrics import ANSWERS_ONLY, is_good, write_gaps
+from reports.metrics import ANSWERS_ONLY, WITHOUT_RECOVERY, is_good, write_gaps
 from reports.rundir import Chain, Event, FaultRecord, Operation, Recovery, Step
 from reports.rundir.history import CHANGES, keys_of
 
@@ -32,6 +32,9 @@ CATCHING_UP_S = 1.0
 
 SHOWS_WITHIN_S = 5.0
 """A second fault that starts more than this long after the first is blamed for new outages."""
+
+TOGETHER_S = 1.0
+"""The same holds after this time for a partition whose replicas only the second fault strikes."""
 
 IN_FLIGHT_S = 1.0
 """Writes that a fault hits may have been due so long before it."""
@@ -85,6 +88,12 @@ class RecordedPartition:
     """Changes of its leader."""
     due: list[float] = field(default_factory=list)
     """When writes were to be sent."""
+    holders: list[tuple[float, frozenset[str]]] = field(default_factory=list)
+    """The nodes of its replicas from each time on. Earlier releases did not record them."""
+
+    def has_replica_struck_by(self, fault: FaultRecord) -> bool:
+        earlier = [nodes for since_s, nodes in self.holders if since_s <= (fault.injected_s or 0.0)]
+        return bool(earlier) and not earlier[-1].isdisjoint(fault.targets)
 
 
 def places(events: Iterable[Event]) -> dict[str, PartitionRange]:
@@ -158,12 +167,27 @@ class FaultWindow(NamedTuple):
             return False
         return stretch.begin >= self.begin - slack_s or stretch.begin < self.earlier
 
+    def ending_by(self, moment_s: float) -> FaultWindow:
+        return self._replace(until=min(self.until, moment_s))
+
 
 def _window(fault: FaultRecord, others: Iterable[FaultRecord]) -> FaultWindow:
     begin, healed = fault.injected_s or 0.0, math.inf if fault.healed_s is None else fault.healed_s
     begun = [other.injected_s for other in others if other.injected_s is not None]
     until = min([healed, *(other for other in begun if other > begin + SHOWS_WITHIN_S)])
     return FaultWindow(begin, until, min((other for other in begun if other < begin), default=math.inf))
+
+
+def _superseded_s(fault: FaultRecord, faults: Iterable[FaultRecord], partition: RecordedPartition) -> float:
+    """When a later fault strikes a replica of a partition that this fault has spared; infinite if none does."""
+    if partition.has_replica_struck_by(fault):
+        return math.inf
+    begun = [
+        other.injected_s or 0.0
+        for other in faults
+        if other.kind not in WITHOUT_RECOVERY and partition.has_replica_struck_by(other)
+    ]
+    return min((at_s for at_s in begun if at_s > (fault.injected_s or 0.0) + TOGETHER_S), default=math.inf)
 
 
 def _with_chains(
@@ -177,7 +201,11 @@ def _with_chains(
     nodes = None
     if fault.kind not in ANSWERS_ONLY:
         nodes = _window(fault, [other for other in faults if other.kind not in ANSWERS_ONLY])
-    struck = (_chain(group, name_of(group, known), it, nodes, answers) for group, it in sorted(found.items()))
+    ends_s = {group: _superseded_s(fault, faults, it) for group, it in found.items()}
+    struck = (
+        _chain(group, name_of(group, known), found[group], nodes and nodes.ending_by(end_s), answers.ending_by(end_s))
+        for group, end_s in sorted(ends_s.items())
+    )
     chains = sorted((chain for chain in struck if chain is not None), key=_badness)
     worst = _worst(chains)
     # Clients feel nothing of the control plane's own partition: it is no example of what they met.
@@ -185,7 +213,10 @@ def _with_chains(
     # Of tables whose partitions were not recorded, only the whole key space tells.
     placed = any(it.due for it in found.values())
     copies_s, whole_s = worst.copies.after_s, worst.whole.after_s
-    detected_s = recovery.detected_s if worst.detected == UNKNOWN else worst.detected.after_s
+    detected_s = worst.detected.after_s
+    if worst.detected == UNKNOWN:
+        is_own = answers.begin + (recovery.detected_s or 0.0) <= min(ends_s.values())
+        detected_s = recovery.detected_s if is_own else None
     return msgspec.structs.replace(
         recovery,
         struck=len(chains),
@@ -329,6 +360,9 @@ def recorded_partitions(
             states.setdefault(str(event.get("group")), []).append({**event, "full": True, "whole": True})
         elif event.get("event") == "leader" and event.get("node") != event.get("previous"):
             found.setdefault(str(event.get("group")), RecordedPartition()).led.append(event["t"])
+        elif event.get("event") == "replicas":
+            holders = frozenset([*event["voters"], *event["logs"]])
+            found.setdefault(str(event.get("group")), RecordedPartition()).holders.append((event["t"], holders))
     for group, said in states.items():
         it = found.setdefault(group, RecordedPartition())
         it.short, it.lacking = (_stretches(said, what) for what in ("full", "whole"))

@@ -132,6 +132,26 @@ def test_a_second_fault_is_told_from_the_first() -> None:
     assert (recovery.struck, recovery.worst.partition, recovery.worst.detected) == (1, "t/0", again(1.0))
 
 
+@pytest.mark.parametrize(
+    ("target", "injected_s", "is_blamed"),
+    [("identity-a", 8.0, False), ("a1", 8.0, True), ("router-a", 9.9, True)],
+    ids=["it has no replica", "it has a replica", "both begin together"],
+)
+def test_a_fault_just_before_the_loss_of_a_replica_shares_the_blame_only_if_it_may_be_a_cause(
+    target, injected_s, is_blamed
+):
+    faults = [FaultRecord(name="first", kind="power-off", targets=[target], injected_s=injected_s, healed_s=15.0), DARK]
+    placed = {"t": 1.0, "event": "replicas", "group": "g0", "voters": ["a1", "b1", "c1"], "logs": []}
+    noticed = {"t": 11.0, "event": "redundancy", "full": False}
+    events = [partition(0), placed, copies(1, "g0", True, True), copies(11, "g0", False, False), noticed]
+    events.append(copies(12, "g0", True, True))
+    load = writes(KEYS[0], (10.1, 11.5))
+    first, second = with_chains(metrics.recoveries(faults, events, load, 0), faults, events, load, 0)
+    figures = first.detected_s, first.writes_stopped_s, first.redundancy_s
+    assert [figure is not None for figure in figures] == [is_blamed] * 3
+    assert (second.detected_s, second.redundancy_s) == (1.0, 2.0)
+
+
 def test_the_control_plane_counts_but_is_no_typical_partition() -> None:
     events = [partition(0), copies(1, "g0", True, True), copies(1, "system", True, True)]
     for group, back in (("g0", 12), ("system", 13)):

@@ -52,11 +52,8 @@ def python() -> Iterator[Diagnosis]:
     fix = as_root("apt-get install -y python3")
     yield Diagnosis("Python 3.11 or newer", sys.version_info >= (3, 11), version, fix=fix)
     absent = [name for name in LOAD if importlib.util.find_spec(name) is None]
-    found = (
-        f"missing: {', '.join(absent)}; for --runtime local, and for 'blackstart cluster load' without Docker"
-        if absent
-        else "installed"
-    )
+    uses = "the first game day, locustfiles, --runtime local, and 'blackstart cluster load' without Docker"
+    found = f"missing: {', '.join(absent)}; for {uses}" if absent else "installed"
     yield Diagnosis("load drivers", not absent, found, needed=False, fix=f"pip install {' '.join(absent)}")
 
 

@@ -38,6 +38,13 @@ def driver(request, guest):
     guest.output("rm /etc/docker/daemon.json; systemctl restart docker")
 
 
+@pytest.fixture(autouse=True)
+def _without_spinners_afterwards(guest):
+    """A spinner with a weight that a failed test has left would starve all later tests."""
+    yield
+    guest.run("docker rm --force neighbour spinning")
+
+
 def share_of(guest, pid):
     """Of the guest's one processor."""
     return int(guest.output(SHARE % pid)) / 1000

@@ -13,6 +13,8 @@ from pathlib import Path
 from tests.helpers.blackstart import wait_until
 
 BOOT_S = 600
+LOGIN_S = 120
+"""Beside a spinner with a CPU weight, the guest's sshd gets a tenth of an emulated processor."""
 SSH_CONFIG = """\
 Host guest
   HostName 127.0.0.1
@@ -35,9 +37,13 @@ Host *
 class Guest:
     directory: Path
 
-    def run(self, script: str, user: str = "root") -> subprocess.CompletedProcess[str]:
-        argv = ["ssh", "-F", self.directory / "ssh", f"{user}@guest", script]
+    def run(self, script: str, user: str = "root", login_s: int = LOGIN_S) -> subprocess.CompletedProcess[str]:
+        argv = ["ssh", "-F", self.directory / "ssh", f"-oConnectTimeout={login_s}", f"{user}@guest", script]
         return subprocess.run(argv, input="", capture_output=True, text=True, check=False)
+
+    def is_up(self) -> bool:
+        """QEMU accepts connections before the guest does, and may leave them unanswered."""
+        return self.run("true", login_s=20).returncode == 0
 
     def output(self, script: str, user: str = "root", code: int = 0) -> str:
         done = self.run(script, user)
@@ -65,7 +71,7 @@ def booted(directory: Path) -> Iterator[Guest]:
     with subprocess.Popen(argv, cwd=directory) as qemu:
         try:
             console = (directory / "console.log").read_text
-            wait_until(lambda: qemu.poll() is not None or guest.run("true").returncode == 0, BOOT_S, console)
+            wait_until(lambda: qemu.poll() is not None or guest.is_up(), BOOT_S, console)
             guest.output("systemctl start multi-user.target")
             yield guest
             guest.output("sync")

@@ -250,7 +250,12 @@ STEPS = {
             "reports/{histories,render}",
         ),
         Step("guides", 3, slow(f"-n 2 {GUIDES}", "slow and not docker"), "docs/{database,monitoring}"),
-        Step("guides-docker", 17, slow(f"-n 3 {GUIDES}", "docker"), "docs/{applications,examples,game-days}"),
+        Step(
+            "guides-docker",
+            17,
+            slow(f"-n 3 {GUIDES}", "docker and not alone"),
+            "docs/{applications,examples,game-days}",
+        ),
         Step("lowest-versions", 1, "tests/scripts/lowest.sh", "pyproject.toml"),
     ],
     Lane.BACKGROUND: [
@@ -285,6 +290,7 @@ STEPS = {
             slow(f"{AUDIT}/test_cpu_weight.py"),
             f"chaos/machines/{{agent/targetops/weights.py,weight}} {AUDIT}/weighed.py",
         ),
+        Step("guides-alone", 2, slow(GUIDES, "alone"), "docs/game-days/your-system.md"),
         Step(
             "overload",
             13,

@@ -15,13 +15,16 @@ from tests.helpers.platform.guides import follow_guide, need_of
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 FOLDERS = [DOCS / "applications", DOCS / "game-days", DOCS / "monitoring", DOCS / "database"]
+JUDGE_LATENCY = [DOCS / "game-days/your-system.md"]
+"""Beside other tests, their game days have no steady state to begin with."""
 
 
 def guides_that_need(need):
     for page in sorted(page for folder in FOLDERS for page in folder.glob("*.md")):
         text = page.read_text()
         if need_of(text) == need:
-            yield pytest.param(text, id=f"{page.parent.name}-{page.stem}")
+            marks = [pytest.mark.alone] if page in JUDGE_LATENCY else []
+            yield pytest.param(text, id=f"{page.parent.name}-{page.stem}", marks=marks)
 
 
 @pytest.mark.parametrize("text", list(guides_that_need(None)))

@@ -38,11 +38,12 @@ def driver(request, guest):
     guest.output("rm /etc/docker/daemon.json; systemctl restart docker")
 
 
-@pytest.fixture(autouse=True)
-def _without_spinners_afterwards(guest):
-    """A spinner with a weight that a failed test has left would starve all later tests."""
-    yield
-    guest.run("docker rm --force neighbour spinning")
+@pytest.fixture
+def controller(guest, driver, user):
+    """Its process id. What a failed test has left of it would starve the later tests, or remove their spinner."""
+    pid = int(guest.output(START, user))
+    yield pid
+    guest.run(f"kill -9 {pid}; docker rm --force neighbour spinning")
 
 
 def share_of(guest, pid):
@@ -50,10 +51,8 @@ def share_of(guest, pid):
     return int(guest.output(SHARE % pid)) / 1000
 
 
-@pytest.mark.usefixtures("driver")
 @pytest.mark.parametrize("user", ["root", "player"])
-def test_a_neighbour_keeps_a_tenth_and_gets_its_half_back_when_the_controller_is_killed(guest, user):
-    controller = int(guest.output(START, user))
+def test_a_neighbour_keeps_a_tenth_and_gets_its_half_back_when_the_controller_is_killed(guest, user, controller):
     assert "taking 8 times" in guest.output("cat said", user)
     assert "load" in guest.output(f"cat /proc/{controller}/cgroup")
     guest.output(f"docker run --detach --name neighbour {IMAGE} sh -c 'while :; do :; done'")

@@ -80,7 +80,12 @@ def wait_until(condition: Callable[[], bool], timeout_s: float) -> bool:
 @op
 def signal_family(process: Process, name: str) -> None:
     """Send a signal, given by name, to the process and its descendants."""
-    kill(family(process), signal.Signals[name])
+    members = family(process)
+    kill(members, signal.Signals[name])
+    # A child that was forked meanwhile, such as a database's new backend, would go on serving.
+    while name == "SIGSTOP" and (forked := [member for member in family(process) if member not in members]):
+        kill(forked, signal.SIGSTOP)
+        members += forked
 
 
 @op

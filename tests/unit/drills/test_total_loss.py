@@ -23,11 +23,12 @@ PLAYBOOK = """
 title: t
 load: {rate: 10}
 targets: {a: {select: node=a}}
-method: [{action: restart, targets: a, until: mitigated, for: 14s}]
+method: [{action: restart, targets: a, until: mitigated, for: 20s}]
 drill: {well-for: 5s}
 report: {before: 2s, after: 1s}
 """
-FAILURES_UNTIL_REPAIR = 15
+FAILURES_UNTIL_REPAIR = 30
+"""Enough for two seconds: the load's statistics of the second in which the fault begins may not count."""
 
 
 class Notes(ThreadingHTTPServer):

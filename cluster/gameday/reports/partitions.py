@@ -178,16 +178,19 @@ def _window(fault: FaultRecord, others: Iterable[FaultRecord]) -> FaultWindow:
     return FaultWindow(begin, until, min((other for other in begun if other < begin), default=math.inf))
 
 
-def _superseded_s(fault: FaultRecord, faults: Iterable[FaultRecord], partition: RecordedPartition) -> float:
+def _soon_after(fault: FaultRecord, faults: Iterable[FaultRecord]) -> list[FaultRecord]:
+    """The faults of nodes that begin after a fault, but too soon to end its window."""
+    begin = fault.injected_s or 0.0
+    of_nodes = (other for other in faults if other.kind not in ANSWERS_ONLY and other.kind not in WITHOUT_RECOVERY)
+    return [other for other in of_nodes if TOGETHER_S < (other.injected_s or 0.0) - begin <= SHOWS_WITHIN_S]
+
+
+def _superseded_s(fault: FaultRecord, later: Iterable[FaultRecord], partition: RecordedPartition) -> float:
     """When a later fault strikes a replica of a partition that this fault has spared; infinite if none does."""
     if partition.has_replica_struck_by(fault):
         return math.inf
-    begun = [
-        other.injected_s or 0.0
-        for other in faults
-        if other.kind not in WITHOUT_RECOVERY and partition.has_replica_struck_by(other)
-    ]
-    return min((at_s for at_s in begun if at_s > (fault.injected_s or 0.0) + TOGETHER_S), default=math.inf)
+    striking = filter(partition.has_replica_struck_by, later)
+    return min((other.injected_s or 0.0 for other in striking), default=math.inf)
 
 
 def _with_chains(
@@ -201,7 +204,8 @@ def _with_chains(
     nodes = None
     if fault.kind not in ANSWERS_ONLY:
         nodes = _window(fault, [other for other in faults if other.kind not in ANSWERS_ONLY])
-    ends_s = {group: _superseded_s(fault, faults, it) for group, it in found.items()}
+    later = _soon_after(fault, faults)
+    ends_s = {group: _superseded_s(fault, later, it) for group, it in found.items()}
     struck = (
         _chain(group, name_of(group, known), found[group], nodes and nodes.ending_by(end_s), answers.ending_by(end_s))
         for group, end_s in sorted(ends_s.items())

@@ -152,6 +152,16 @@ def test_a_fault_just_before_the_loss_of_a_replica_shares_the_blame_only_if_it_m
     assert (second.detected_s, second.redundancy_s) == (1.0, 2.0)
 
 
+@pytest.mark.parametrize("kind", ["api-fault", "bit-rot"])
+def test_a_later_fault_that_is_blamed_for_no_copy_does_not_take_the_blame_away(kind):
+    first = FaultRecord(name="first", kind="partition", targets=["router-a"], injected_s=8.0, healed_s=15.0)
+    faults = [first, replace(DARK, kind=kind)]
+    placed = {"t": 1.0, "event": "replicas", "group": "g0", "voters": ["a1", "b1", "c1"], "logs": []}
+    events = [partition(0), placed, copies(1, "g0", True, True), copies(11, "g0", False, False)]
+    (recovery,) = with_chains([Recovery(fault="first")], faults, events, [], 0)
+    assert recovery.worst.copies == NEVER
+
+
 def test_the_control_plane_counts_but_is_no_typical_partition() -> None:
     events = [partition(0), copies(1, "g0", True, True), copies(1, "system", True, True)]
     for group, back in (("g0", 12), ("system", 13)):

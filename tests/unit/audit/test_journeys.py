@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from blackstart._shared.timekeeping import kept_by
 from blackstart.workload import Completion
 from chaos.audit.auditing.auditor import CUTS_MAX
 from chaos.audit.auditing.scheduler import Turns
@@ -32,6 +33,7 @@ from tests.helpers.in_process.audits import (
     down,
     seen,
 )
+from tests.helpers.in_process.clock import Clock
 
 HASTY = Service(store=Store("postgres", False, "/pg", {}, persistence=Persistence(unsafe=("synchronous_commit=off",))))
 WRITING = replace(
@@ -142,16 +144,17 @@ def test_lost_responses_prove_nothing_of_a_journey_without_a_list():
 
 
 def test_only_writes_that_begin_during_the_fault_and_commit_count_as_exposed(tmp_path):
-    value_log, start_ns = ValueLog(tmp_path / "journeys.log"), boot_ns()
-    for outcome, copies in (("ok", 1), ("ok", 1), ("unknown", 1), ("unknown", 0), ("ok", 1)):
-        value = value_log.new_value()
-        number = value_log.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
-        value_log.end_write(number, Completion(outcome, {}))
-        value_log.looked("list", value, boot_ns(), Completion("ok", copies))
-    value_log.close()
-    history = History.read(tmp_path, start_ns)
-    _, second_s, _, _, last_s = ((write.invoked_ns - start_ns) / 1e9 for write in history.operations[::2])
-    exposures = exposures_in(history, ["orders", "refunds"], second_s, last_s)
+    clock = Clock()
+    with kept_by(clock):
+        value_log, start_ns = ValueLog(tmp_path / "journeys.log"), boot_ns()
+        for outcome, copies in (("ok", 1), ("ok", 1), ("unknown", 1), ("unknown", 0), ("ok", 1)):
+            clock.sleep(1)
+            value = value_log.new_value()
+            number = value_log.begin_write(value, Terms(source="orders", request="POST /", read="GET /"))
+            value_log.end_write(number, Completion(outcome, {}))
+            value_log.looked("list", value, boot_ns(), Completion("ok", copies))
+        value_log.close()
+    exposures = exposures_in(History.read(tmp_path, start_ns), ["orders", "refunds"], start_s=1.5, end_s=4.5)
     assert exposures == {"orders": Exposure(attempted=3, stored=2, struck=2), "refunds": Exposure(0, 0)}
 
 

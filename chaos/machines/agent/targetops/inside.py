@@ -77,21 +77,30 @@ def wait_until(condition: Callable[[], bool], timeout_s: float) -> bool:
     return True
 
 
+def _stop_family(process: Process) -> list[list[int]]:
+    """SIGSTOP the process and its descendants, and return them."""
+    members: list[list[int]] = []
+    # A child that was forked meanwhile, such as a database's new backend, would go on serving.
+    while running := [member for member in family(process) if member not in members]:
+        kill(running, signal.SIGSTOP)
+        members += running
+    return members
+
+
 @op
 def signal_family(process: Process, name: str) -> None:
     """Send a signal, given by name, to the process and its descendants."""
-    members = family(process)
-    kill(members, signal.Signals[name])
-    # A child that was forked meanwhile, such as a database's new backend, would go on serving.
-    while name == "SIGSTOP" and (forked := [member for member in family(process) if member not in members]):
-        kill(forked, signal.SIGSTOP)
-        members += forked
+    if name == "SIGSTOP":
+        _stop_family(process)
+    else:
+        kill(family(process), signal.Signals[name])
 
 
 @op
 def kill_family(process: Process, timeout_s: float = 10.0) -> None:
     """SIGKILL the process and its descendants, and return when they are dead."""
-    doomed = family(process)
+    # Once a parent is dead, nothing tells whose child a process was.
+    doomed = _stop_family(process)
     kill(doomed)
     if not wait_until(lambda: not any(map(alive, doomed)), timeout_s):
         raise OpFailed(f"process {process[0]} outlived SIGKILL by {timeout_s:g} s")

@@ -116,7 +116,12 @@ class Course:
         unusual = {second.at for second in self._seconds if not self._is_usual(second)}
         while first - 1 in unusual:
             first -= 1
-        return first
+        if self._baseline.failing_share:
+            return first  # an earlier failure may have been a stray one
+        # A disk that fills up may refuse one write seconds before the next.
+        earliest = harmful[-1].at + 1 - LOOK_BACK_S
+        failing = [second.at for second in self._seconds if second.tally.failed and second.at >= earliest]
+        return min([first, *failing])
 
     def _is_usual(self, second: Second) -> bool:
         usual_failures = math.ceil(self._baseline.failing_share * second.tally.requests)

@@ -108,6 +108,16 @@ def test_luck_does_not_end_harm(share):
     assert len(lucky) <= 1
 
 
+@pytest.mark.parametrize(
+    ("before", "outage_s", "began_s"),
+    [(always(OK), 25, 21), (always(OK), 55, 55), (every(50, ERROR), 25, 25)],
+    ids=["soon", "much later", "with stray errors"],
+)
+def test_harm_begins_with_a_lone_error_soon_before_it_unless_errors_are_usual(before, outage_s, began_s):
+    sent = route(lambda at_s, number: ERROR if at_s == 21 or at_s >= outage_s else OK, before)
+    assert assessed({"/": sent}).harm_began_s == began_s
+
+
 def test_two_errors_are_no_harm_but_take_more_requests_to_tell():
     requests = {"/": route(lambda at_s, number: ERROR if number in (101, 108) else OK)}
     assert assessed(requests, FAULT_S + 3).state is State.UNKNOWN

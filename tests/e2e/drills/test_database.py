@@ -12,6 +12,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from chaos.playbook.load import PLAYBOOKS
+from reports.rundir.events import read_events
 from tests.e2e.drills.players import Player, assert_nothing_was_given_away, assert_times_match, customer
 from tests.helpers.blackstart import wait_until
 from tests.helpers.programs import repeated
@@ -60,7 +61,13 @@ class Operator(Player):
         (name,) = wait_until(found, 60, every_s=0.5)
         return name
 
+    def is_fault_injected(self):
+        (events,) = self.blackstart.home.glob("runs/2*/events.jsonl")
+        return any(event.get("state") == "injected" for event in read_events(events)[0])
+
     def respond(self):
+        # A stall of the host degrades the page too, and what a player does before the fault does not count.
+        wait_until(self.is_fault_injected, 120, every_s=0.5)
         wait_until(lambda: self.look()["banner"]["word"] in ("Degraded", "Alarm"), 120, every_s=0.5)
         self.mark("acknowledged")
 

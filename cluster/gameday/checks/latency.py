@@ -3,6 +3,9 @@
 Each second of a surge with ``to-saturation`` is one step of a curve. The cluster is *saturated* from the second on
 after which it never again served nine tenths of what was due, promptly. Up to half of that throughput, a step's median
 and 99th percentile must stay within bounds. Latency counts from when a request was due.
+
+A small machine runs out of CPU long before that: ever larger batches then raise the throughput, and the latency with
+it. The steps of that last stretch are not judged.
 """
 
 from __future__ import annotations
@@ -19,13 +22,14 @@ from reports.metrics import Second, fault_records, load_operations, percentile, 
 from reports.phrases import latency
 from reports.pressure import HostPressure
 from reports.rundir import CheckResult, Finding, Operation, RunDir, read_events
-from reports.rundir.host import read_host_samples
+from reports.rundir.host import HostSample, read_host_samples
 
 NAME = "latency"
 KEEPING_UP_SHARE = 0.9
 SATURATED_STEPS_MIN = 2
 JUDGED_SHARE = 0.5
 JUDGED_STEPS_MIN = 3
+ALL_CPU_SHARE = 0.95
 MEDIAN_MAX_MS, P99_MAX_MS = 25.0, 150.0
 
 
@@ -46,6 +50,8 @@ class Curve(NamedTuple):
     name: str
     below: list[RateStep]
     saturated: list[RateStep]
+    out_of_cpu_s: float
+    """From then until saturation, the run has used all of its machine's CPU; infinite if it had some to spare."""
 
     @property
     def throughput(self) -> int:
@@ -54,9 +60,9 @@ class Curve(NamedTuple):
 
     @property
     def judged(self) -> list[RateStep]:
-        """The steps before the first that served more than :data:`JUDGED_SHARE` of the throughput."""
+        """The steps before the first that served more than :data:`JUDGED_SHARE` of the throughput, or lacked CPU."""
         beyond = [at for at, step in enumerate(self.below) if step.served > JUDGED_SHARE * self.throughput]
-        return self.below[: min(beyond, default=0)]
+        return [step for step in self.below[: min(beyond, default=0)] if step.second + 1 <= self.out_of_cpu_s]
 
 
 def check(run: RunDir, history: History) -> CheckResult:
@@ -89,7 +95,7 @@ def check(run: RunDir, history: History) -> CheckResult:
         len(judged),
         findings,
         unsure="; ".join(doubts),
-        fine=f"saturated at {limits}; up to half of that, "
+        fine=f"saturated at {limits}; up to half of that, and while the machine had CPU to spare, "
         f"the median was at most {latency(median_ms)} and p99 {latency(p99_ms)}",
         bad=lambda _: findings[0]["what"],
     )
@@ -102,6 +108,7 @@ def curves(run: RunDir, load: Sequence[Operation], start_ns: int) -> list[Curve]
     ramps = {fault.name for fault in run.read_plan().faults if fault.options.get("to_saturation")}
     *_, unsent = read_load_statistics(run.load, run.start_boot_s)
     seconds = timeline(load, unsent, start_ns)
+    samples = read_host_samples(run.host)
     measured = []
     for fault in fault_records(read_events(run.events)[0]):
         if fault.name not in ramps or fault.injected_s is None or fault.healed_s is None:
@@ -109,8 +116,19 @@ def curves(run: RunDir, load: Sequence[Operation], start_ns: int) -> list[Curve]
         whole_seconds = range(math.ceil(fault.injected_s), min(math.floor(fault.healed_s), len(seconds)))
         steps = [_step(second, seconds[second]) for second in whole_seconds]
         end = max((at + 1 for at, step in enumerate(steps) if step.kept_up), default=0)
-        measured.append(Curve(fault.name, steps[:end], steps[end:]))
+        out_of_cpu_s = _out_of_cpu_since(samples, whole_seconds.start + end)
+        measured.append(Curve(fault.name, steps[:end], steps[end:], out_of_cpu_s))
     return measured
+
+
+def _out_of_cpu_since(samples: Sequence[HostSample], saturated_s: float) -> float:
+    since_s = math.inf
+    for sample in samples:
+        if sample.begin_s >= saturated_s:
+            break
+        is_out_of_cpu = sample.own + sample.unattributed >= ALL_CPU_SHARE
+        since_s = min(since_s, sample.begin_s) if is_out_of_cpu else math.inf
+    return since_s
 
 
 def _step(at: int, second: Second) -> RateStep:
@@ -137,7 +155,7 @@ def _doubt(curve: Curve) -> str:
 CHECK = Check(
     check,
     title="Latency is predictable below saturation",
-    meaning=f"Up to half the throughput at saturation, each second's median was at most {MEDIAN_MAX_MS:g} ms, and its "
-    f"99th percentile at most {P99_MAX_MS:g} ms.",
+    meaning="Up to half the throughput at saturation, and while the machine had CPU to spare, each second's median was "
+    f"at most {MEDIAN_MAX_MS:g} ms, and its 99th percentile at most {P99_MAX_MS:g} ms.",
     failure="latency was high far below saturation",
 )

@@ -104,6 +104,14 @@ def on_a_busy_host(evidence: Evidence, begin_s: float = 0) -> Evidence:
     return evidence | {"host": [sample]}
 
 
+def out_of_cpu(evidence: Evidence, seconds: range) -> Evidence:
+    idle = {"own": 0.5, "other": 0, "steal": 0, "unattributed": 0.07}
+    samples = [idle | {"begin_s": second, "end_s": second + 1} for second in range(13)]
+    for second in seconds:
+        samples[second]["own"] = 0.9
+    return evidence | {"host": samples}
+
+
 CASES: dict[Any, dict[str, tuple[Callable[[], Evidence], str]]] = {
     caches: {
         "flat": (cold_start, "ok"),
@@ -145,6 +153,10 @@ CASES: dict[Any, dict[str, tuple[Callable[[], Evidence], str]]] = {
         "a stall is no saturation": (lambda: ramp(stalled_s=2), "failed"),
         "slow on a busy host": (lambda: on_a_busy_host(ramp(slow=(2, 200))), "unknown"),
         "slow before the host was busy": (lambda: on_a_busy_host(ramp(slow=(2, 200)), 6), "failed"),
+        "slow once out of CPU": (lambda: out_of_cpu(ramp(slow=(4, 200)), range(4, 13)), "ok"),
+        "slow before it was out of CPU": (lambda: out_of_cpu(ramp(slow=(3, 200)), range(4, 13)), "failed"),
+        "slow while it wasted CPU for a time": (lambda: out_of_cpu(ramp(slow=(4, 200)), range(4, 6)), "failed"),
+        "out of CPU from the start": (lambda: out_of_cpu(ramp(), range(13)), "unknown"),
         "never saturated": (lambda: ramp(saturated_from_s=13), "unknown"),
         "saturated at once": (lambda: ramp(saturated_from_s=3), "unknown"),
     },

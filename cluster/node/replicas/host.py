@@ -33,6 +33,7 @@ from cluster.node.replicas.activity import Activity
 from cluster.node.replicas.codec import Parcel, ReplicaSpec
 from cluster.node.replicas.disk_space import DiskSpace
 from cluster.node.replicas.driver import GroupDriver
+from cluster.node.replicas.incarnation import incarnation_of
 from cluster.node.replicas.log_keeper import LogKeeper
 from cluster.node.replicas.log_replica import LogReplica, LogReplicas
 from cluster.node.replicas.neighbours import Neighbours
@@ -57,11 +58,6 @@ from cluster.world import Handle, World
 STOP_GRACE_S = 0.1
 """Time for the last messages of a clean stop to leave."""
 SYNCS_KEPT = 256
-
-BORN = "born"
-"""Small file: when the data directory was formatted, by the wall clock."""
-BORN_PER_S = 100
-"""Units of that time in a second: no node starts twice within one, and the numbers stay below 2**38 until 2057."""
 
 
 class ReplicaHost:
@@ -165,7 +161,7 @@ class ReplicaHost:
         timing = config.timing
         self.liveness = Liveness(
             self.name,
-            self._incarnation(),
+            incarnation_of(world, block),
             LeaseOptions(timing.lease_s, timing.renewal_s, timing.drift),
             world.now(),
             fresh=block.fresh,  # a new disk holds no replica that could have made a promise
@@ -230,18 +226,6 @@ class ReplicaHost:
         self._turns()
         await self.world.sleep(STOP_GRACE_S)
         await self.wal.close()
-
-    def _incarnation(self) -> int:
-        """A number that grows with each start of this node. After a disk loss, that relies on the wall clock.
-
-        A superblock counts the lives of its disk from 1. They are added to the time at which the disk was formatted, in
-        units of which every life takes more than one. Whole seconds would not do: the successor of a disk that was lost
-        within a second could have its number, and peers would take the node for the leader that they knew."""
-        born = self.world.log.read_small(BORN)
-        if born is None:
-            born = str(int(self.world.wall() * BORN_PER_S)).encode()
-            self.world.log.write_small(BORN, born)
-        return int(born) + self.superblock.incarnation
 
     # --- replicas ---
 

@@ -5,6 +5,7 @@ A target says why it cannot be had (:meth:`Target.missing`) rather than vanish f
 
 from __future__ import annotations
 
+import importlib.metadata
 import json
 import os
 import shutil
@@ -278,7 +279,10 @@ def unpack(commit: str, directory: Path) -> None:
         lines += [f"[{group}]", *(f"{name} = {value}" for name, value in points.items())]
     metadata = directory / "blackstart.dist-info"
     metadata.mkdir()
-    (metadata / "METADATA").write_text(f"Name: blackstart\nVersion: {project.get('version', '0')}\n")
+    fields = ["Name: blackstart", f"Version: {project.get('version', '0')}"]
+    # Its images get what these name. It runs in today's environment, so they are today's.
+    fields += [f"Requires-Dist: {requirement}" for requirement in importlib.metadata.requires("blackstart") or []]
+    (metadata / "METADATA").write_text("\n".join(fields))
     (metadata / "entry_points.txt").write_text("\n".join(lines))
 
 

@@ -96,6 +96,8 @@ class HandOvers:
         replica = replica_of(self._host, group)
         if replica.spec.replica != member:
             raise RpcError("no-replica", f"{group}: replica {member} is not here")
+        if self._host.is_stopping:
+            raise RpcError(NOT_READY, f"{group}: this node is stopping")
         if replica.damaged or self._world.now() < self._host.liveness.quiet_until:
             raise RpcError(NOT_READY, f"{group}: {replica.damaged or 'this node has just started'}")
         if replica.proposer.locked == NO_KEY:

@@ -70,6 +70,7 @@ class ReplicaHost:
         self.name = config.name
         self.replicas: dict[str, Replica] = {}
         self.activity = Activity()
+        self.is_stopping = False
         self.superblock: Superblock
         self.wal: Wal
         self.history: History
@@ -220,12 +221,18 @@ class ReplicaHost:
 
     async def stop(self, why: str = causes.STOPPING) -> None:
         """Hand leadership on, so that nobody waits for a lease, and leave the log marked and synced."""
+        self.is_stopping = True
+        await self._resign(why)
+        if any(replica.leading for replica in self.replicas.values()):  # a hand-over to this node was under way
+            await self._resign(why)
+        await self.wal.close()
+
+    async def _resign(self, why: str) -> None:
         for replica in list(self.replicas.values()):
             if replica.leading:
                 replica.relinquish(why=why)
         self._turns()
         await self.world.sleep(STOP_GRACE_S)
-        await self.wal.close()
 
     # --- replicas ---
 

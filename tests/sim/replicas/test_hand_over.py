@@ -128,6 +128,39 @@ def test_where_the_successor_dies_somebody_else_leads_soon() -> None:
     db.sim.run_until(lambda: any(r.serving for r in db.by_group()[leader.spec.group]), PAUSE_S)
 
 
+def begin_to_stop(db: SimDatabase, replica: Replica) -> None:
+    """As on SIGTERM."""
+
+    async def stop() -> None:
+        await replica.host.stop()
+        db.sim.crash(replica.host.name, lose_unsynced=False)
+
+    context = db.sim.nodes[replica.host.name].life.context
+    db.sim.loop.call_soon(lambda: replica.host.world.spawn(stop(), "stop"), context=context)
+
+
+def test_a_follower_that_is_stopping_is_handed_nothing() -> None:
+    db = SimDatabase(4)
+    leader, follower = leader_and_follower(db)
+    begin_to_stop(db, follower)
+    with pytest.raises(RpcError, match="is stopping"):
+        db.sim.call(leader.host.name, "transfer", {"group": leader.spec.group, "to": follower.spec.replica})
+    assert leader.serving
+
+
+def test_a_successor_that_begins_to_stop_before_its_election_hands_on() -> None:
+    db = SimDatabase(6)
+    writers = Writers(db)
+    leader, follower = leader_and_follower(db)
+    db.sim.ask(leader.host.name, "transfer", {"group": leader.spec.group, "to": follower.spec.replica})
+    db.sim.run_until(lambda: not leader.leading, PAUSE_S)
+    begin_to_stop(db, follower)
+    db.sim.run_for(3.0)
+    assert db.sim.count("leader-elected", node=follower.host.name, why="handed-over") == 1
+    assert writers.longest_s() < 2 * PAUSE_S
+    assert writers.failed == []
+
+
 def handed_over(planted_bug: Planted | None) -> set[str]:
     """Which properties hand-overs under load break."""
     with ExploredCluster(Scenario(seed=7), planted_bug) as cluster:

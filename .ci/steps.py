@@ -76,6 +76,7 @@ PYTEST = ".venv/bin/pytest -q --durations=10"
 PLAYBOOKS = "tests/e2e/test_playbooks.py"
 GUIDES = "tests/e2e/test_guides.py"
 AUDIT = "tests/e2e/audit"
+DRILLS = "tests/e2e/drills"
 PODS = "tests/kubernetes"
 
 
@@ -299,14 +300,16 @@ STEPS = {
         ),
         Step(
             "drills",
-            16,
-            slow("-n 2 tests/e2e/drills --ignore=tests/e2e/drills/test_deck.py"),
-            "chaos/{commands/drills,engine/drill} docs/examples/shop/drills playbooks/drills reports/drill",
+            11,
+            slow(f"-n 2 {DRILLS}/test_shop.py"),
+            f"chaos/{{commands/drills,engine/drill}} docs/examples/shop/drills reports/drill {DRILLS}",
         ),
+        # One at a time: while a second cluster starts, every node of the first is slow.
+        Step("drills-database", 6, slow(f"{DRILLS}/test_database.py"), f"chaos/engine/drill playbooks/drills {DRILLS}"),
         Step(
             "decks",
             9,
-            slow("-n 2 tests/e2e/drills/test_deck.py"),
+            slow(f"-n 2 {DRILLS}/test_deck.py"),
             "chaos/{drills,faults/changes,machines/docker/compose.py,machines/players_files.py,systems/crowds.py}",
         ),
         # They allow no failed request, and on a busy host a read that runs into its router's deadline is one.

@@ -55,11 +55,11 @@ class Operator(Player):
         return self.blackstart.call("cluster", "status", self.cluster, "--json")[1]
 
     def slow_node(self):
-        def found():
-            return [node["name"] for node in self.status()["nodes"] if (node.get("latency_ms") or 0) > SLOW_NODE_MS]
+        def the_only_one():
+            slow = [node["name"] for node in self.status()["nodes"] if (node.get("latency_ms") or 0) > SLOW_NODE_MS]
+            return slow[0] if len(slow) == 1 else None
 
-        (name,) = wait_until(found, 60, every_s=0.5)
-        return name
+        return wait_until(the_only_one, 60, every_s=0.5)
 
     def is_fault_injected(self):
         (events,) = self.blackstart.home.glob("runs/2*/events.jsonl")

@@ -124,16 +124,19 @@ class ReplicaHost:
         """The newest message for another node, its tag and its bytes."""
         self._liveness_timer: Handle | None = None
         self._liveness_at = 0.0
-        rpc.register(calls.GROUP_MESSAGES, self._on_parcels, list[Parcel])
-        rpc.register(calls.HEARTBEAT, self._on_heartbeat, Heartbeat)
-        rpc.register(calls.DATED_HEARTBEAT, self._on_dated_heartbeat, tuple[Heartbeat, float])
-        rpc.register_async(calls.CREATE_REPLICA, self._on_create, tuple[int, str, str, str, bytes, bytes, int, Any])
-        rpc.register_async(calls.DESTROY_REPLICA, self._on_destroy, tuple[int, str, int])
         self._plan_version = 0
         self._placing = GroupLocks()
         """Held while a replica is created or destroyed, since a retry may overlap the first request."""
         self._lost_votes: dict[str, int] = {}
         """By group that was quarantined here: the replica whose votes are lost; 0 where its id is lost with them."""
+        self._register_calls(rpc)
+
+    def _register_calls(self, rpc: Rpc) -> None:
+        rpc.register(calls.GROUP_MESSAGES, self._on_parcels, list[Parcel])
+        rpc.register(calls.HEARTBEAT, self._on_heartbeat, Heartbeat)
+        rpc.register(calls.DATED_HEARTBEAT, self._on_dated_heartbeat, tuple[Heartbeat, float])
+        rpc.register_async(calls.CREATE_REPLICA, self._on_create, tuple[int, str, str, str, bytes, bytes, int, Any])
+        rpc.register_async(calls.DESTROY_REPLICA, self._on_destroy, tuple[int, str, int])
 
     @property
     def disk(self) -> str:

@@ -27,7 +27,7 @@ from cluster.gameday.explore.plants import catalogue, planted
 from cluster.gameday.explore.play import PROGRESS_S, PROPERTIES, _judge, play
 from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
 from cluster.gameday.explore.shrink import shrink
-from cluster.node.replicas.host import ReplicaHost
+from cluster.node.replicas.incarnation import incarnation_of
 from cluster.sim import properties
 from cluster.sim.simulation import Simulation
 from tests.helpers.plants import SEED_TABLE, seeds_for
@@ -251,15 +251,14 @@ def test_the_command(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None
 def test_a_disk_lost_in_the_second_of_its_making_has_a_successor_of_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     """Or the followers of a leader that was on it take the new life for the old one, and wait for it for ever."""
     lives: list[int] = []
-    incarnation = ReplicaHost._incarnation
 
-    def noted(host: ReplicaHost) -> int:
-        value = incarnation(host)
-        if host.name == "storage-c1":
+    def noted(world, superblock):
+        value = incarnation_of(world, superblock)
+        if superblock.node == "storage-c1":
             lives.append(value)
         return value
 
-    monkeypatch.setattr(ReplicaHost, "_incarnation", noted)
+    monkeypatch.setattr("cluster.node.replicas.host.incarnation_of", noted)
     lost = Action("power-off", 0.05, 0.02, ["storage-c1"], {"wipe": True})
     for seed in range(4):
         lives.clear()

@@ -3,8 +3,8 @@ title: YCSB A and B at rising rates
 description: >
   The rate of YCSB A (one read to a write) and then of YCSB B (nineteen reads to a write) rises until the cluster falls
   behind, over uniform keys with items of 900 bytes, as in the DynamoDB paper. Latency must stay low up to half of that
-  throughput, or until the machine runs out of CPU. The clients share it with the nodes, so saturation is that of both.
-  The rates double every three seconds, so they suit a slow machine as well as one that is twenty times as fast.
+  throughput. The clients share this machine with the nodes, so saturation is that of both. The rates double
+  every three seconds, so they suit a slow machine as well as one that is twenty times as fast.
 tags: [capacity, latency, lesson]
 topology: lean
 seed: 175

@@ -5,7 +5,7 @@ after which it never again served nine tenths of what was due, promptly. Up to h
 and 99th percentile must stay within bounds. Latency counts from when a request was due.
 
 A small machine runs out of CPU long before that: ever larger batches then raise the throughput, and the latency with
-it. The steps of that last stretch are not judged.
+it. In that last stretch the median has no bound; stalls and the 99th percentile still count.
 """
 
 from __future__ import annotations
@@ -60,9 +60,19 @@ class Curve(NamedTuple):
 
     @property
     def judged(self) -> list[RateStep]:
-        """The steps before the first that served more than :data:`JUDGED_SHARE` of the throughput, or lacked CPU."""
+        """The steps before the first that served more than :data:`JUDGED_SHARE` of the throughput."""
         beyond = [at for at, step in enumerate(self.below) if step.served > JUDGED_SHARE * self.throughput]
-        return [step for step in self.below[: min(beyond, default=0)] if step.second + 1 <= self.out_of_cpu_s]
+        return self.below[: min(beyond, default=0)]
+
+    @property
+    def with_spare_cpu(self) -> list[RateStep]:
+        """The judged steps whose median counts too."""
+        return [step for step in self.judged if step.second + 1 <= self.out_of_cpu_s]
+
+    def is_slow(self, step: RateStep) -> bool:
+        if not step.kept_up or step.p99_ms > P99_MAX_MS:
+            return True
+        return step.median_ms > MEDIAN_MAX_MS and step in self.with_spare_cpu
 
 
 def check(run: RunDir, history: History) -> CheckResult:
@@ -74,7 +84,7 @@ def check(run: RunDir, history: History) -> CheckResult:
     findings: list[Finding] = []
     excused = []
     for curve in measured:
-        for step in filter(_is_slow, curve.judged):
+        for step in filter(curve.is_slow, curve.judged):
             what = (
                 f"{curve.name} had a median of {latency(step.median_ms)} and a p99 of {latency(step.p99_ms)} at "
                 f"{step.served:,} requests a second, though it reached {curve.throughput:,}"
@@ -95,7 +105,7 @@ def check(run: RunDir, history: History) -> CheckResult:
         len(judged),
         findings,
         unsure="; ".join(doubts),
-        fine=f"saturated at {limits}; up to half of that, and while the machine had CPU to spare, "
+        fine=f"saturated at {limits}; up to half of that, "
         f"the median was at most {latency(median_ms)} and p99 {latency(p99_ms)}",
         bad=lambda _: findings[0]["what"],
     )
@@ -124,11 +134,11 @@ def curves(run: RunDir, load: Sequence[Operation], start_ns: int) -> list[Curve]
 def _out_of_cpu_since(samples: Sequence[HostSample], saturated_s: float) -> float:
     since_s = math.inf
     for sample in samples:
-        if sample.begin_s >= saturated_s:
-            break
         is_out_of_cpu = sample.own + sample.unattributed >= ALL_CPU_SHARE
         since_s = min(since_s, sample.begin_s) if is_out_of_cpu else math.inf
-    return since_s
+        if sample.end_s >= saturated_s:
+            return since_s
+    return math.inf  # the samples end too soon to tell
 
 
 def _step(at: int, second: Second) -> RateStep:
@@ -140,14 +150,10 @@ def _step(at: int, second: Second) -> RateStep:
     return RateStep(at, second.good, median_ms, p99_ms, kept_up, second.skipped)
 
 
-def _is_slow(step: RateStep) -> bool:
-    return not step.kept_up or step.median_ms > MEDIAN_MAX_MS or step.p99_ms > P99_MAX_MS
-
-
 def _doubt(curve: Curve) -> str:
     if len(curve.saturated) < SATURATED_STEPS_MIN:
         return f"{curve.name} did not saturate the cluster: raise its rate"
-    if len(curve.judged) < JUDGED_STEPS_MIN:
+    if len(curve.with_spare_cpu) < JUDGED_STEPS_MIN:
         return f"{curve.name} saturated the cluster too soon: lower its rate"
     return ""
 
@@ -155,7 +161,7 @@ def _doubt(curve: Curve) -> str:
 CHECK = Check(
     check,
     title="Latency is predictable below saturation",
-    meaning="Up to half the throughput at saturation, and while the machine had CPU to spare, each second's median was "
-    f"at most {MEDIAN_MAX_MS:g} ms, and its 99th percentile at most {P99_MAX_MS:g} ms.",
+    meaning=f"Up to half the throughput at saturation, each second's 99th percentile was at most {P99_MAX_MS:g} ms. "
+    f"Its median was at most {MEDIAN_MAX_MS:g} ms while the machine had CPU to spare.",
     failure="latency was high far below saturation",
 )

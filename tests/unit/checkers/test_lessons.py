@@ -104,9 +104,9 @@ def on_a_busy_host(evidence: Evidence, begin_s: float = 0) -> Evidence:
     return evidence | {"host": [sample]}
 
 
-def out_of_cpu(evidence: Evidence, seconds: range) -> Evidence:
+def out_of_cpu(evidence: Evidence, seconds: range, sampled_s: int = 13) -> Evidence:
     idle = {"own": 0.5, "other": 0, "steal": 0, "unattributed": 0.07}
-    samples = [idle | {"begin_s": second, "end_s": second + 1} for second in range(13)]
+    samples = [idle | {"begin_s": second, "end_s": second + 1} for second in range(sampled_s)]
     for second in seconds:
         samples[second]["own"] = 0.9
     return evidence | {"host": samples}
@@ -153,9 +153,12 @@ CASES: dict[Any, dict[str, tuple[Callable[[], Evidence], str]]] = {
         "a stall is no saturation": (lambda: ramp(stalled_s=2), "failed"),
         "slow on a busy host": (lambda: on_a_busy_host(ramp(slow=(2, 200))), "unknown"),
         "slow before the host was busy": (lambda: on_a_busy_host(ramp(slow=(2, 200)), 6), "failed"),
-        "slow once out of CPU": (lambda: out_of_cpu(ramp(slow=(4, 200)), range(4, 13)), "ok"),
-        "slow before it was out of CPU": (lambda: out_of_cpu(ramp(slow=(3, 200)), range(4, 13)), "failed"),
-        "slow while it wasted CPU for a time": (lambda: out_of_cpu(ramp(slow=(4, 200)), range(4, 6)), "failed"),
+        "slow once out of CPU": (lambda: out_of_cpu(ramp(slow=(4, 50)), range(4, 13)), "ok"),
+        "very slow once out of CPU": (lambda: out_of_cpu(ramp(slow=(4, 200)), range(4, 13)), "failed"),
+        "a stall once out of CPU": (lambda: out_of_cpu(ramp(stalled_s=4), range(4, 13)), "failed"),
+        "the samples end early": (lambda: out_of_cpu(ramp(slow=(4, 50)), range(4, 6), sampled_s=6), "failed"),
+        "slow before it was out of CPU": (lambda: out_of_cpu(ramp(slow=(3, 50)), range(4, 13)), "failed"),
+        "slow while it wasted CPU for a time": (lambda: out_of_cpu(ramp(slow=(4, 50)), range(4, 6)), "failed"),
         "out of CPU from the start": (lambda: out_of_cpu(ramp(), range(13)), "unknown"),
         "never saturated": (lambda: ramp(saturated_from_s=13), "unknown"),
         "saturated at once": (lambda: ramp(saturated_from_s=3), "unknown"),

@@ -33,6 +33,8 @@ from reports.rundir.clock import boot_s
 
 WRITES = 10
 POLL_S = 0.25
+ADDRESSES_HOLD_S = 0.2
+"""No container is replaced, and serves again, in less."""
 AFTERWARDS_S = 1.0
 """For work in the background."""
 EMPTY = (
@@ -58,11 +60,16 @@ class Trials:
         self.journeys: list[Trial] = []
         """Those that have proved themselves."""
         self._aim: tuple[Node, int] | None = None
+        self._latest: tuple[float, Orders | None] = 0.0, None
         self._written: list[tuple[Trial, Written]] = []
 
     def _orders(self) -> Orders:
-        """Asked for each request, because new containers have new addresses."""
-        orders = structs.replace(orders_for(self._sandbox, self._traffic), timeout_s=self._timeout_s)
+        """Asked for several times in each request. New containers have new addresses."""
+        looked_s, orders = self._latest
+        if orders is None or boot_s() >= looked_s + ADDRESSES_HOLD_S:
+            looked_s = boot_s()
+            orders = structs.replace(orders_for(self._sandbox, self._traffic), timeout_s=self._timeout_s)
+            self._latest = looked_s, orders
         if self._aim is None:
             return orders
         node, port = self._aim

@@ -17,6 +17,11 @@ class Engine(docker.APIClient):
     its peers alone, and a proxy would stand between them.
     """
 
+    def __init__(self, *args: Any, **settings: Any) -> None:
+        super().__init__(*args, **settings)
+        # No proxy leads to a socket, and the search for one takes a quarter of each request's time.
+        self.trust_env = not self.base_url.startswith("http+docker://")
+
     def create_container(self, *args: Any, **settings: Any) -> Any:
         settings.setdefault("use_config_proxy", False)
         return super().create_container(*args, **settings)

@@ -367,13 +367,15 @@ class Auditor:
             if ruling.effect is Effect.LEAVES_OPEN:
                 why = f"seen only beside other copies, which kept the processors busy: {suspect.what}"
                 again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
-        return [again]
+        # What both plays show has been seen twice, whatever else the other copies have caused.
+        analysis.suspects, analysis.doubt = [one for one in suspects if one.id in repeated], None
+        return [analysis, again] if analysis.suspects else [again]
 
     def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
         if self.repair(experiment):
             self._runner.sandbox.say(f"playing {experiment.name} on the new copy")
-        with self._turns.take(alone=self._alone):
-            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s))
+        with self._turns.take(alone=self._alone) as set_busy:
+            analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, set_busy=set_busy))
         if analysis.suspects:
             self._runner.add_log_files(analysis.seen)
         if analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy):

@@ -27,6 +27,7 @@ from tests.helpers.in_process.audits import (
     DEAD,
     ERROR,
     LAYOUT,
+    SLOW,
     audit_of,
     audit_of_series,
     audited,
@@ -248,3 +249,11 @@ def test_power_cuts_that_could_not_be_repeated_are_a_gap():
     plays = iter([showing()])
     result = audit_of(POWER_OFF, lambda *_: next(plays, seen(trouble="no steady state", is_first=True)), layout=WRITING)
     assert (result.verdict, "not played often enough" in result.headline) == ("invalid", True)
+
+
+def test_late_writes_that_recur_alone_are_a_finding_whatever_else_the_other_copies_have_caused():
+    shared = Turns()
+    shared.are_shared = True
+    beside_others = seen(after=SLOW, journey=showing("read-late").journey)
+    result = audited(CRASH, beside_others, showing("read-late"), turns=shared)
+    assert [(finding.id, finding.seen) for finding in result.findings] == [("late:db", 2)]

@@ -1,49 +1,21 @@
 """Applications that others wrote, in Compose projects. They are played by the platform alone."""
 
-import hashlib
 import shutil
-import subprocess
-import sys
-import tomllib
 from pathlib import Path
 
 import pytest
 
-from blackstart._shared.locks import locked
+from tests.e2e.audit.conftest import images as images
 from tests.e2e.audit.conftest import rabbitmq_image as rabbitmq_image
+from tests.e2e.journeys.images import applications_image
 from tests.e2e.systems.conftest import project as project
-from tests.e2e.systems.images import files_in, image_of, postgresql_files
-from tests.helpers.places import ROOT
 
 HERE = Path(__file__).parent
-SITE = "site-packages"
-"""The packer of images knows by this name that a wheel brings its own libraries."""
-PROGRAMS = ("nginx", "redis-server", "chown", "setpriv", "sleep", "locale")
-
-
-def _applications():
-    """The directory with the packages of the extra ``applications``, which is kept in the environment."""
-    wanted = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]["applications"]
-    folder = Path(sys.prefix, f"applications-{hashlib.sha256(str(wanted).encode()).hexdigest()[:8]}")
-    with locked(folder.with_suffix(".lock"), create=True):
-        if not folder.exists():
-            draft = folder.with_suffix(".new")
-            subprocess.run(
-                [sys.executable, "-m", "pip", "install", "-qU", f"--target={draft / SITE}", *wanted], check=True
-            )
-            draft.rename(folder)
-    return folder / SITE
 
 
 @pytest.fixture(scope="session")
 def image():
-    python, packages = Path("/usr/bin/python3"), _applications()
-    files = files_in(python, f"/usr/lib/{python.resolve().name}", "/usr/share/zoneinfo/UTC")
-    files = {name: path for name, path in files.items() if "/config-" not in name}
-    for path in files_in(packages).values():
-        if path.suffix not in (".po", ".mo") or "/en/" in str(path):
-            files[f"/packages/{path.relative_to(packages)}"] = path
-    return image_of(PROGRAMS, files | postgresql_files())
+    return applications_image()
 
 
 @pytest.fixture

@@ -1,0 +1,1 @@
+CREATE TABLE reports (title text PRIMARY KEY);

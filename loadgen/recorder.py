@@ -73,6 +73,8 @@ class Orders(msgspec.Struct, frozen=True, kw_only=True):
     """Of a journey's writes, so many are first read at the end."""
     restarts_callers: bool = False
     """Whether the controller restarts callers and caches on request, so that a journey's writes can be read again."""
+    may_repeat_work: bool = True
+    """Whether the faults may make a job run again, so that a duplicate can appear until its write is due."""
     is_drill: bool = False
     """Whether players read the load's errors, which then tell no more than a customer's would."""
     follows_leader: str = ""

@@ -90,6 +90,8 @@ class JourneyLoad(CustomLoad):
 
     is_set_up = False
     """Whether the first proof can do without the commands of the setup."""
+    may_repeat_work = True
+    """Whether the faults may make a job run again."""
 
     def __init__(
         self,
@@ -196,6 +198,7 @@ class JourneyLoad(CustomLoad):
             return {**NOTHING_READ, "problems": []}
         if self._may_lose_accounts and self._set_up_again(writes, check):
             writes = writes_in(read_history(self._history)[0])
+        self._orders = msgspec.structs.replace(self._orders, may_repeat_work=self.may_repeat_work)
         (self._directory / driver.WRITES).write_bytes(msgspec.json.encode(writes))
         with closing(Tail(self._directory / driver.PROGRESS)) as progress:
 

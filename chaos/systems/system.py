@@ -105,6 +105,8 @@ class ExternalSystem(InstrumentedSystem):
         """Set for a private copy, and where the user allows it. Raises :class:`NotRestarted`."""
         self.is_set_up = False
         """Set for a private copy on which the commands of the journeys' setup have been run."""
+        self.may_repeat_work = True
+        """Cleared for a private copy on which the faults strike nothing that has a part in a job."""
         self.rehearsals: dict[str, JudgingProcedure] = {}
         """Set for a private copy, by the kind of action."""
         self._password = password
@@ -207,7 +209,7 @@ class ExternalSystem(InstrumentedSystem):
             )
         restart = self._restart_unwatched if self.restart_callers else None
         load = JourneyLoad(own, self.machine, self.prepared, self.records, self.stop.check, restart, launch)
-        load.is_set_up = self.is_set_up
+        load.is_set_up, load.may_repeat_work = self.is_set_up, self.may_repeat_work
         return load
 
     def _restart_unwatched(self) -> None:

@@ -83,7 +83,9 @@ def sweep(path: Path, new_visitor: Callable[[ValueLog], Visitor], patience_s: fl
         with path.with_name(PROGRESS).open("a") as file:
             print(json.dumps(text), file=file)
 
-    verification = Verification(lambda _, value_log: new_visitor(value_log), orders.settle_s, patience_s, say)
+    verification = Verification(
+        lambda _, value_log: new_visitor(value_log), orders.settle_s, patience_s, say, orders.may_repeat_work
+    )
     with closing(value_log_of(orders, writer)) as value_log:
         if orders.restarts_callers:
             with closing(value_log_of(orders, SWEEP_PAST_CACHES)) as second:

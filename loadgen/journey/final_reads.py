@@ -5,7 +5,7 @@ The copies of all writes are counted, and then deleted.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from operator import attrgetter
 from queue import LifoQueue
@@ -24,8 +24,9 @@ from loadgen.workloads.journey import Written
 from reports.rundir.clock import boot_ns, boot_s
 
 VISITORS = 4
-PAUSES_S = (1.0, 5.0)
-"""Between two rounds, at first and at most."""
+PAUSE_S = 1.0
+PAUSES_S = (0.25, 5.0)
+"""Between two rounds of reads, at first and at most."""
 PROGRESS_S = 15.0
 CROWDING_WRITES = 20
 """If a page shows only the latest values, so many new ones push off an old one, even past other people's rows."""
@@ -63,7 +64,8 @@ class FinalReads:
     """The final reads of the writes of one source: a journey, or a class of Locust users.
 
     What is missing is awaited until it is due, and for ``settle_s`` at least. Reads that fail are repeated for
-    ``patience_s``.
+    ``patience_s``. If a fault ``may_repeat_work``, copies are counted only once all writes are due: a job that is
+    delivered again makes its second copy long after the first.
     """
 
     def __init__(
@@ -73,15 +75,20 @@ class FinalReads:
         settle_s: float,
         patience_s: float,
         say: Callable[[str], None],
+        *,
+        may_repeat_work: bool = True,
     ) -> None:
         self.acknowledged = [written for written in writes if written.acknowledged_s is not None]
         self.sightings: Sightings = {}
         self.writes = list(writes)
         """With those that it makes itself."""
+        self.awaited_before: Collection[str] = ()
+        """The values that an earlier reading has awaited in vain. They do not get ``settle_s`` again."""
         self._terms = writes[0].terms
         self._settle_s = settle_s
         self._patience_s = patience_s
         self._say = say
+        self._may_repeat_work = may_repeat_work
         # The last one used goes first, so that no more of them log in than are needed.
         self._visitors: LifoQueue[Visitor] = LifoQueue()
         for _ in range(VISITORS):
@@ -104,7 +111,6 @@ class FinalReads:
         if self._held_back:
             self._settle_misses()
         if self._terms.listed:
-            self._await_background_work(self.acknowledged)
             missing = [written for written in self.acknowledged if self.sightings[written.value] is False]
             self._count_copies()
             # The list may show an item whose attachment is gone. Only a read can say that it has come after all.
@@ -121,7 +127,7 @@ class FinalReads:
         if sum(bool(self.sightings[written.value]) for written in witnesses) < NEW_WITNESSES:
             return
         present = [written for written in self.writes if self.sightings.get(written.value)]
-        for reading in last_readings(refused, witnesses, self._readings_of, PAUSES_S[0]):
+        for reading in last_readings(refused, witnesses, self._readings_of, PAUSE_S):
             if may_have_expired(reading, present):
                 continue
             error = str(reading.refusal) if reading.refusal else None
@@ -165,7 +171,9 @@ class FinalReads:
             self.sightings |= self._read(pending)
             missing = [written for written in pending if self.sightings[written.value] is False]
             failed = [written for written in pending if self.sightings[written.value] is None]
-            due_s = max([last_chance_s, *(written.due_s for written in missing)])
+            due_s = _last_due_s(missing)
+            if any(written.value not in self.awaited_before for written in missing):
+                due_s = max(due_s, last_chance_s)
             if len(failed) < unanswered:
                 unanswered = len(failed)
                 give_up_s = boot_s() + self._patience_s
@@ -175,7 +183,7 @@ class FinalReads:
             if missing and pending:
                 self._progress(f"waiting up to {span(due_s - boot_s())} for {counted(len(missing), 'missing write')}")
             if pending:
-                timekeeping.sleep(pause_s)
+                timekeeping.sleep(pause_s if failed else max(0.0, min(pause_s, due_s - boot_s())))
                 pause_s = min(2 * pause_s, longest_pause_s)
 
     def _read(self, writes: Sequence[Written]) -> Sightings:
@@ -304,21 +312,30 @@ class FinalReads:
         return "the page shows only some of the values: give it 'next', or read each value by itself"
 
     def _await_background_work(self, writes: Sequence[Written]) -> None:
-        """A job that is delivered again makes its second copy long after the first."""
-        due_s = max((written.due_s for written in writes), default=0.0)
+        due_s = _last_due_s(writes)
         while (left_s := due_s - boot_s()) > 0:
             self._progress(f"waiting {span(left_s)} for work in the background, as long as 'within' allows")
-            timekeeping.sleep(min(left_s, PAUSES_S[0]))
+            timekeeping.sleep(min(left_s, PAUSE_S))
 
     def _count_copies(self) -> None:
         # What was not acknowledged has captured nothing, but its value may be enough to look for it.
         writes = [written for written in self.writes if self._can_list(written)]
-        listing = self._list_patiently(writes)
+        listing = self._final_listing(writes)
         unsettled = [written for written in listing.answered if self._may_be_there(written)]
         if listing.copies and any(written.value not in listing.copies for written in unsettled):
             self._settle_disagreement(listing, unsettled)
         else:
             self._record(listing, listing.answered)
+
+    def _final_listing(self, writes: Sequence[Written]) -> Listing:
+        """One that no work in the background will change."""
+        if not self._may_repeat_work:
+            listing = self._list_patiently(writes)
+            lacking = [written for written in self.acknowledged if written.value not in listing.copies]
+            if _last_due_s(lacking) <= listing.began_ns / 1e9:
+                return listing
+        self._await_background_work(self.acknowledged)
+        return self._list_patiently(writes)
 
     def _may_be_there(self, written: Written) -> bool:
         return bool(self.sightings.get(written.value)) or written.value in self._refused
@@ -369,7 +386,7 @@ class FinalReads:
         give_up_s = boot_s() + self._patience_s
         pending = list(writes)
         while (pending := self._list(pending, listing)) and boot_s() < give_up_s:
-            timekeeping.sleep(PAUSES_S[0])
+            timekeeping.sleep(PAUSE_S)
         return listing
 
     def _list(self, writes: Sequence[Written], listing: Listing) -> list[Written]:
@@ -449,6 +466,10 @@ class FinalReads:
         if boot_s() > self._said_s + PROGRESS_S:
             self._said_s = boot_s()
             self._say(text)
+
+
+def _last_due_s(writes: Sequence[Written]) -> float:
+    return max((written.due_s for written in writes), default=0.0)
 
 
 class FinalUpdateReads(FinalReads):

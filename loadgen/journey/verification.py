@@ -8,7 +8,7 @@ doing. Witnesses tell: they are written just before it, and unless they outlast 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -36,17 +36,19 @@ class NotRestarted(Exception):
 
 @dataclass
 class Verification:
-    """Does the final reads of all journeys. The times are those of :class:`FinalReads`."""
+    """Does the final reads of all journeys. The settings are those of :class:`FinalReads`."""
 
     new_visitor: Callable[[str, ValueLog], Visitor]
     """Makes a user of a source."""
     settle_s: float
     patience_s: float
     say: Callable[[str], None]
+    may_repeat_work: bool = True
 
-    def read(self, writes: Iterable[Written], value_log: ValueLog) -> list[FinalReads]:
-        """Read all writes once. Returns the result for each source."""
-        results = self._read(writes, value_log, self.patience_s)
+    def read(self, writes: Iterable[Written], value_log: ValueLog, missing: Collection[str] = ()) -> list[FinalReads]:
+        """Read all writes once, of which an earlier reading may have found some ``missing``. Returns the result for
+        each source."""
+        results = self._read(writes, value_log, self.patience_s, missing)
         # Not in a reading before a restart, which may mend them.
         for reads in results:
             reads.settle_refusals()
@@ -70,21 +72,25 @@ class Verification:
             control = second_value_log.new_value(control=True)
             second_value_log.looked("read", control, boot_ns(), Completion("fail", error=str(why)))
             return first
-        return self.read([written for reads in first for written in reads.writes], second_value_log)
+        missing = {value for value, is_shown in sightings_in(first).items() if is_shown is False}
+        return self.read([written for reads in first for written in reads.writes], second_value_log, missing)
 
-    def _read(self, writes: Iterable[Written], value_log: ValueLog, patience_s: float) -> list[FinalReads]:
+    def _read(
+        self, writes: Iterable[Written], value_log: ValueLog, patience_s: float, missing: Collection[str] = ()
+    ) -> list[FinalReads]:
         by_source: defaultdict[str, list[Written]] = defaultdict(list)
         for written in writes:
             by_source[written.terms.source].append(written)
         results = [self._final_reads(of_source, value_log, patience_s) for of_source in by_source.values()]
         for reads in results:
+            reads.awaited_before = missing
             reads.run()
         return results
 
     def _final_reads(self, writes: Sequence[Written], value_log: ValueLog, patience_s: float) -> FinalReads:
         new_visitor = partial(self.new_visitor, writes[0].terms.source, value_log)
         kind = FinalUpdateReads if writes[0].terms.updates else FinalReads
-        return kind(writes, new_visitor, self.settle_s, patience_s, self.say)
+        return kind(writes, new_visitor, self.settle_s, patience_s, self.say, may_repeat_work=self.may_repeat_work)
 
     def _restart_harmlessly(self, journeys: Sequence[Terms], restart: Callable[[], None]) -> None:
         try:
@@ -101,10 +107,13 @@ class Verification:
         witnesses = write_some(self.new_visitor(terms.source, ValueLog(None)), terms, WITNESSES, FIRST_PATIENCE_S)
         if len(witnesses) < WITNESSES:
             raise NotRestarted(f"{terms.source} cannot write")
-        if terms.within_s:
-            # This awaits the work in the background. The other witness stays out of the caches.
-            self._final_reads(witnesses[-1:], ValueLog(None), terms.within_s).shows_all()
+        self.is_finished_in_time(witnesses[-1])  # the other witness stays out of the caches
         return witnesses
+
+    def is_finished_in_time(self, written: Written) -> bool:
+        """Wait for a write's work in the background, if it has any."""
+        within_s = written.terms.within_s
+        return not within_s or self._final_reads([written], ValueLog(None), within_s).shows_all()
 
 
 def sightings_in(results: Iterable[FinalReads]) -> Sightings:

@@ -68,6 +68,11 @@ class Written(NamedTuple):
         assert self.acknowledged_s is not None
         return self.acknowledged_s + self.terms.within_s
 
+    def as_due(self) -> Written:
+        """The same write, for reads that are not to wait for its work in the background."""
+        assert self.acknowledged_s is not None
+        return self._replace(acknowledged_s=self.acknowledged_s - self.terms.within_s)
+
 
 def values_in(text: str) -> set[str]:
     return {value.lower() for value in _VALUE.findall(text)}

@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from blackstart._shared import timekeeping
 from blackstart.errors import Interrupted
@@ -16,8 +17,12 @@ from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.playing.runner import Runner
 from chaos.engine.stop import StopRequest, following, signals
 
-COPIES_MAX = 4
-USABLE_SHARE = 0.9
+BUSY_MAX, COPIES_MAX = 4, 8
+BUSY_S = 25.0
+"""For about so long a play needs the processors."""
+EXPERIMENTS_A_COPY = 3
+"""With fewer, starting another copy takes longer than it saves."""
+USABLE_SHARE, LOADED_SHARE = 0.9, 0.75
 STARTING_CORES = 0.25
 """What a copy needs on average beyond its steady load, for starting services and game days."""
 LOOK_S = 0.1
@@ -25,12 +30,27 @@ LOOK_S = 0.1
 NewCopy = Callable[[StopRequest], AbstractContextManager[Sandbox]]
 
 
-def copies_for(cores: float, memory_bytes: int, free_cores: int, free_bytes: int) -> int:
-    """How many copies fit, if the one that runs takes ``cores`` under load, and ``memory_bytes``."""
-    by_processors = int(USABLE_SHARE * free_cores / (cores + STARTING_CORES))
+class Fit(NamedTuple):
+    """How many private copies a machine has room for, and how many of them may need its processors at once."""
+
+    copies: int
+    busy: int
+
+    def for_only(self, experiments: int) -> Fit:
+        return self._replace(copies=max(1, min(self.copies, experiments // EXPERIMENTS_A_COPY)))
+
+
+def fit_of(cores: float, memory_bytes: int, free_cores: int, free_bytes: int, within_s: float) -> Fit:
+    """The copy that runs takes ``cores`` under load, and ``memory_bytes``. Its journeys may wait for ``within_s``."""
+    # A start that lacks processors only takes longer, but a load that lacks them is slow, which may be a finding.
+    by_starts = round(USABLE_SHARE * free_cores / (cores + STARTING_CORES))
+    by_loads = int(LOADED_SHARE * free_cores / max(cores, 0.01))
+    busy = max(1, min(BUSY_MAX, by_starts, by_loads))
+    with_those_that_wait = round(busy * (1 + within_s / BUSY_S))
     # Twice, since a service may need far more while it starts or works off a backlog.
     by_memory = 1 + free_bytes // (2 * max(memory_bytes, 1))
-    return max(1, min(COPIES_MAX, by_processors, by_memory))
+    copies = min(COPIES_MAX, with_those_that_wait, by_memory)
+    return Fit(copies, min(busy, copies))
 
 
 def available_bytes() -> int:

@@ -16,7 +16,7 @@ from blackstart.claims import Stop
 from blackstart.errors import Deviation, Interrupted
 from chaos.audit.auditing.auditor import Auditor
 from chaos.audit.auditing.controlling import Controls
-from chaos.audit.auditing.copies import Copies, available_bytes, copies_for
+from chaos.audit.auditing.copies import EXPERIMENTS_A_COPY, Copies, Fit, available_bytes, fit_of
 from chaos.audit.auditing.queue import Estimates, Queue
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.auditing.series import Series
@@ -41,8 +41,6 @@ from reports.audit.result import Audit, Finding, Untested
 from reports.rundir.clock import boot_s
 
 TIMEOUT_S = 10.0
-EXPERIMENTS_A_COPY = 3
-"""With fewer, starting another copy takes longer than it saves."""
 
 
 class Limits(NamedTuple):
@@ -96,7 +94,7 @@ def discovered(source: Source, traffic: Traffic, directory: Path, timeout_s: flo
     with _first_runner(source, directory, timeout_s) as runner:
         discovery = Discovery(runner)
         discovery.run(traffic)
-        copies = _fitting_copies(source, runner, discovery) if runner.layout.traffic.journeys else 1
+        copies = _fit(source, runner, discovery).busy if runner.layout.traffic.journeys else 1
         controls = Controls(runner, source.copy, copies)
         yield Discovered(runner, controls.play(None, discovery.gaps), controls)
 
@@ -107,11 +105,12 @@ def _first_runner(source: Source, directory: Path, timeout_s: float) -> Iterator
         yield Runner(sandbox, directory, timeout_s)
 
 
-def _fitting_copies(source: Source, runner: Runner, discovery: Discovery) -> int:
+def _fit(source: Source, runner: Runner, discovery: Discovery) -> Fit:
     """The first copy must be running."""
     if source.allowed:
-        return 1  # copies could meet in what they may reach
-    return copies_for(discovery.baseline.cores, runner.sandbox.memory_bytes(), usable_cores(), available_bytes())
+        return Fit(1, 1)  # copies could meet in what they may reach
+    memory_bytes, within_s = runner.sandbox.memory_bytes(), runner.layout.traffic.within_s()
+    return fit_of(discovery.baseline.cores, memory_bytes, usable_cores(), available_bytes(), within_s)
 
 
 @dataclass
@@ -159,14 +158,14 @@ class WholeAudit:
             runner.layout.rehearsals = self.source.rehearsals
             experiments = self._experiments(runner.layout)
             has_controls = scope.needs_journeys(runner.layout, experiments)
-            copies = self.limits.copies or 1
+            fit = Fit(self.limits.copies or 1, self.limits.copies or 1)
             if not self.limits.copies and (has_controls or len(experiments) >= 2 * EXPERIMENTS_A_COPY):
-                copies = _fitting_copies(self.source, runner, discovery)
-            self._prepare(runner, discovery, experiments, copies)
+                fit = _fit(self.source, runner, discovery)
+            self._prepare(runner, discovery, experiments, fit.busy)
             experiments = self._experiments(runner.layout)  # the controls have decided which look for lost data
             if not self.limits.copies:
-                copies = max(1, min(copies, len(experiments) // EXPERIMENTS_A_COPY))
-            self._play(runner, discovery, experiments, copies, deadline_s)
+                fit = fit.for_only(len(experiments))
+            self._play(runner, discovery, experiments, fit, deadline_s)
             self._times.begin("removal")
             add_unclean_stops(self.result, runner.unclean_stops())
 
@@ -208,9 +207,9 @@ class WholeAudit:
         return [one for one in selected(everything, self.only, layout) if one not in self._impossible]
 
     def _play(
-        self, runner: Runner, discovery: Discovery, experiments: Sequence[Experiment], copies: int, deadline_s: float
+        self, runner: Runner, discovery: Discovery, experiments: Sequence[Experiment], fit: Fit, deadline_s: float
     ) -> None:
-        result, limits, say = self.result, self.limits, runner.sandbox.say
+        result, limits, say, copies = self.result, self.limits, runner.sandbox.say, fit.copies
         recovery_s = limits.recovery_s or usual_recovery_s(runner.start_s)
         if limits.recovery_s is None and recovery_s > RECOVERY_S:
             say(f"the copy took {runner.start_s:.0f} s to start, so recovery may take {recovery_s:.0f} s")
@@ -218,7 +217,7 @@ class WholeAudit:
             say(f"playing on {copies} copies side by side")
         # A run takes as long as the baseline to begin and end, and the services that it strikes must start again.
         overhead_s = max(0.0, discovery.baseline_s - BEFORE_S - AFTER_S) + fmean(self._times.fresh_starts_s or [0.0])
-        turns = Turns(deadline_s)
+        turns = Turns(deadline_s, fit.busy)
 
         def new_auditor(runner: Runner) -> Auditor:
             auditor = Auditor(runner, result, recovery_s, self.display.finding, turns)

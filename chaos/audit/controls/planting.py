@@ -40,26 +40,35 @@ class Writes(NamedTuple):
 
 def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
     """Play the control of one group of volumes, on a fresh copy. That is spoilt afterwards."""
-    began_s = boot_s()
+    began_s, traffic = boot_s(), runner.layout.traffic
+    control = _play(runner, places, "to see whether the journeys notice", is_patient=False)
+    is_unnoticed = control.trouble or len(control.noticed_by) < len(traffic.journeys)
+    if is_unnoticed and traffic.within_s():
+        # A job may have been overtaken, or a cache may have shown a write before its job had stored it.
+        control = _play(runner, places, "this time with all the time that 'within' allows", is_patient=True)
+    control.seconds = round(boot_s() - began_s, 1)
+    return control
+
+
+def _play(runner: Runner, places: Sequence[Place], why: str, *, is_patient: bool) -> Control:
     control = Control(volumes=list(places))
     runner.make_fresh()
     runner.spoil()
-    runner.sandbox.say(f"making {volumes_in_words(places)} lose data, to see whether the journeys notice")
+    runner.sandbox.say(f"making {volumes_in_words(places)} lose data, {why}")
     try:
-        _Planting(runner, control).play()
+        _Planting(runner, control, ControlWriter(runner, is_patient=is_patient)).play()
     except (NotRestarted, Deviation) as error:
         control.trouble = runner.sandbox.project.redact(str(error))
-    control.seconds = round(boot_s() - began_s, 1)
     return control
 
 
 class _Planting:
     """One control, which it fills in."""
 
-    def __init__(self, runner: Runner, control: Control) -> None:
+    def __init__(self, runner: Runner, control: Control, writer: ControlWriter) -> None:
         self._runner = runner
         self._control = control
-        self._writer = ControlWriter(runner)
+        self._writer = writer
         self._trials = self._writer.trials
 
     def play(self) -> None:
@@ -79,8 +88,12 @@ class _Planting:
         for source, trial in self._trials.items():
             if trial.terms.updates:
                 self._judge_update(trial, doomed[source][-1])
-            else:  # the load, too, goes on after a fault
-                everything += [*kept[source], *doomed[source], *self._writer.write(source, LATER)]
+                continue
+            earlier = [*kept[source], *doomed[source]]
+            later = self._writer.write(source, LATER)  # the load, too, goes on after a fault
+            if later and self._writer.is_finished_in_time(later[-1]):  # it has overtaken any job of theirs
+                earlier = [written.as_due() for written in earlier]
+            everything += [*earlier, *later]
         sightings = self._writer.read(everything) if everything else {}
         for source, trial in self._trials.items():
             if not trial.terms.updates:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from chaos.audit.model.layout import Layout, Link, Place
+from chaos.audit.model.layout import Layout, Link, Place, reachable
 from chaos.audit.planning.series import RESTORE_EXPERIMENT, SURGE_EXPERIMENT, Experiment
 
 
@@ -76,11 +76,11 @@ def callers_and_caches(layout: Layout, declared: Collection[Link], left_out: Col
     """The services that may show a write from memory, and those that call them, in waves: the called ones first."""
     services = layout.services.keys() - set(left_out)
     links = {link for link in (*layout.links, *declared) if set(link) <= services}
-    reached = _reachable(layout.traffic.services() & services, links)
+    reached = reachable(layout.traffic.services() & services, links)
     stores = {name for name in services if (store := layout.store_of(name)) and not store.cache}
     # A caller might not get over the restart of what it calls, which is the question of another experiment.
     backwards = {(name, caller) for caller, name in links if caller not in stores}
-    waiting = _reachable(reached - stores, backwards)
+    waiting = reachable(reached - stores, backwards)
     waves = []
     while waiting:
         blocked = {caller for caller, name in links if name in waiting}
@@ -88,10 +88,3 @@ def callers_and_caches(layout: Layout, declared: Collection[Link], left_out: Col
         waves.append(sorted(wave))
         waiting = waiting - wave
     return waves
-
-
-def _reachable(origins: set[str], links: Collection[Link]) -> set[str]:
-    reached = set(origins)
-    while more := {name for caller, name in links if caller in reached} - reached:
-        reached |= more
-    return reached

@@ -19,11 +19,13 @@ PATIENCE_S = 10.0
 class ControlWriter:
     """Writes with each journey on a private copy, and reads as after a fault.
 
+    Work in the background counts as done when the latest write shows; if it ``is_patient``, only when that is due.
     Its methods raise :class:`Deviation` and :class:`~loadgen.journey.verification.NotRestarted`.
     """
 
-    def __init__(self, runner: Runner) -> None:
+    def __init__(self, runner: Runner, *, is_patient: bool = False) -> None:
         self._runner = runner
+        self._is_patient = is_patient
         self.trials = {trial.terms.source: trial for trial in runner.proven_journeys()}
 
     def write(self, source: str, count: int) -> list[Written]:
@@ -36,14 +38,21 @@ class ControlWriter:
         return writes
 
     def write_with_each(self, count: int) -> dict[str, list[Written]]:
-        """Write with each journey, and wait until the work in the background must be done."""
+        """Write with each journey, and await the work in the background."""
         writes = {}
         for source in self.trials:
             writes[source] = self.write(source, count)
             if len(writes[source]) < count:
                 raise Deviation(f"{source} cannot write")
-        self._runner.sandbox.sleep(max(of_source[-1].due_s for of_source in writes.values()) - boot_s())
+        for *_, latest in writes.values():  # the others are not read, since a cache would keep them
+            if self._is_patient:
+                self._runner.sandbox.sleep(latest.due_s - boot_s())
+            else:
+                self.is_finished_in_time(latest)
         return writes
+
+    def is_finished_in_time(self, written: Written) -> bool:
+        return self._verification().is_finished_in_time(written)
 
     def read(self, writes: Sequence[Written]) -> Sightings:
         """Read past the caches, if the copy's callers can be restarted."""
@@ -62,4 +71,4 @@ class ControlWriter:
         def new_visitor(source: str, value_log: ValueLog) -> Visitor:
             return self.trials[source].new_visitor(value_log)
 
-        return Verification(new_visitor, SETTLE_S, PATIENCE_S, self._runner.sandbox.say)
+        return Verification(new_visitor, SETTLE_S, PATIENCE_S, self._runner.sandbox.say, may_repeat_work=False)

@@ -206,10 +206,17 @@ class Analysis:
     def spoils_the_copy(self) -> bool:
         seen, stored = self.seen, self.seen.stored
         # The id of a lost write may be given out again, while a cache still has the old item.
-        has_lost_writes = bool(seen.journey and seen.journey.result != "ok") or bool(stored.lost_at_stop)
+        has_lost_writes = self._may_have_lost_writes() or bool(stored.lost_at_stop)
         is_in_doubt = bool(stored.doubts or seen.services.uncounted)
         is_damaged = bool(stored.corrupt or stored.vanished) or any(check.result == "failed" for check in seen.stated)
         return self.recovery_s() is None or has_lost_writes or is_in_doubt or is_damaged
+
+    def _may_have_lost_writes(self) -> bool:
+        """A job that a worker has dropped has never had a place in a store."""
+        if self.seen.journey is None or self.seen.journey.result == "ok":
+            return False
+        are_jobs = {suspect.kind for suspect in self.suspects} == {"unfinished"}
+        return not are_jobs or bool(self.unchecked_writes) or self.experiment.fault == "power-off"
 
     def recovery_s(self) -> float | None:
         """From the end of the fault until all routes, services and workers were healthy; None if that never came."""

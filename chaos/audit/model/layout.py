@@ -33,6 +33,14 @@ def role_of(service: str) -> str:
     return role
 
 
+def reachable(origins: set[str], links: Collection[Link]) -> set[str]:
+    """Some services, and those that they call, directly or not."""
+    reached = set(origins)
+    while more := {name for caller, name in links if caller in reached} - reached:
+        reached |= more
+    return reached
+
+
 @dataclass(frozen=True)
 class Store:
     """A data store in an audited project, such as a database, a cache or a queue.
@@ -141,6 +149,11 @@ class Traffic:
         return {
             name: text for name, text in self.journeys.items() if not parse(text, name, os.environ).journey.is_update
         }
+
+    def within_s(self, *, only_listed: bool = False) -> float:
+        """The longest time that a journey allows for work in the background, or one that has a list."""
+        journeys = (parse(text, name, os.environ).journey for name, text in self.journeys.items())
+        return max((journey.read.within for journey in journeys if journey.list_ or not only_listed), default=0.0)
 
     def destinations(self) -> dict[int, str]:
         """``ports`` as a target file has them."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaos.audit.model.layout import Layout, Traffic
+from chaos.audit.model.layout import Layout, Traffic, reachable
 from chaos.audit.planning.series import SILENT, Experiment
 from loadgen.ports import host_and_port
 from loadgen.urls import routes_of
@@ -42,6 +42,18 @@ def _ports_of(traffic: Traffic, route: str) -> list[int]:
 
 def can_hang(experiment: Experiment, layout: Layout, route: str = "") -> bool:
     return experiment.fault in SILENT and not _is_entry(experiment, layout, route)
+
+
+def may_repeat_work(experiment: Experiment, layout: Layout) -> bool:
+    """Whether a job may be done again after the fault, long after its write was first seen."""
+    if experiment.fault == "baseline":
+        return False
+    if experiment.fault == "response-lost" or not experiment.service or not layout.workers:
+        return True
+    # A service that calls a store without any request may hand on jobs, as from an outbox.
+    relays = {caller for (caller, name), rate in layout.idle.items() if rate and layout.store_of(name)}
+    involved = reachable(layout.workers | relays, layout.links.keys() | layout.consumers)
+    return (experiment.caller or experiment.service) in involved
 
 
 def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:

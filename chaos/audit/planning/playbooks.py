@@ -13,7 +13,7 @@ from chaos.audit.model.stores import client_of
 from chaos.audit.planning import rehearsals as rehearsal_playbooks
 from chaos.audit.planning.effects import LIMITS, can_hang, is_cache_outage
 from chaos.audit.planning.rehearsals import REHEARSED
-from chaos.audit.planning.series import LOST_PERCENT, RECREATE, Experiment, tiers
+from chaos.audit.planning.series import LOST_PERCENT, RECREATE, ROUND_TRIPS_MAX, Experiment, tiers
 from chaos.engine.records import written
 from chaos.systems.file import NO_DATA
 from loadgen.distributions import KEYS_MAX
@@ -36,6 +36,9 @@ JOURNEY_USERS = 4
 """Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
 EXPOSED_WRITES = 60
 """Responses are lost for as long as each journey needs for so many writes. With two replicas, about nine are hit."""
+GROWING_WRITES = 240
+"""A file that is rewritten in place gets its own blocks back, and fails only when it needs another. So many of a
+journey's values are more than a block of 4 KiB."""
 
 WRITABLE = "writable"
 
@@ -162,8 +165,7 @@ def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
         # With so many keys, no later write hides a lost one.
         return {"profile": "puts", "rate": 100, "users": 8, "keys": KEYS_MAX}, BEFORE_S
     if experiment.writes:
-        rate = min(layout.write_rate * len(layout.traffic.journeys), WRITE_RATE_MAX)
-        return {"rate": rate, "users": JOURNEY_USERS}, BEFORE_S + 1
+        return {"rate": _write_rate(layout), "users": JOURNEY_USERS}, BEFORE_S + 1
     if layout.traffic.locustfile:
         return {"users": LOCUST_USERS}, BASELINE_S
     if not _route_count(layout):
@@ -172,6 +174,11 @@ def _load(experiment: Experiment, layout: Layout) -> tuple[Document, float]:
     if layout.traffic.journeys:
         load["users"] = JOURNEY_USERS
     return load, BEFORE_S
+
+
+def _write_rate(layout: Layout) -> float:
+    """Of all journeys together, while they are the only load."""
+    return min(layout.write_rate * len(layout.traffic.journeys), WRITE_RATE_MAX)
 
 
 def _route_count(layout: Layout) -> int:
@@ -271,10 +278,12 @@ def _stall(experiment: Experiment, layout: Layout) -> tuple[Document, Document] 
 def _fills_many_times(experiment: Experiment, layout: Layout) -> bool:
     """An application may check for room at the beginning of a request, and ignore a write that fails later in it.
 
-    The experiment with a restart has a disk that stays full.
+    The other experiments have a disk that stays full.
     """
     disk = experiment.disk(layout)
-    if experiment.fault != "disk-full" or experiment.restarts or disk is None or layout.store_of(experiment.service):
+    if experiment.fault != "disk-full" or experiment.restarts or experiment.writes:
+        return False
+    if disk is None or layout.store_of(experiment.service):
         return False
     return (experiment.service, disk.path) in layout.journeys_data
 
@@ -315,16 +324,27 @@ def _length_s(experiment: Experiment, layout: Layout, timeout_s: float) -> float
     routes = layout.usual_s or [""]
     if any(can_hang(experiment, layout, route) for route in routes):
         length_s = timeout_s + 2 + experiment.longer_s  # long enough for a request to run into the time limit
+    elif experiment.fault == "disk-full" and experiment.writes and not experiment.uses_client(layout):
+        length_s = max(2 * BRIEF_S, math.ceil(GROWING_WRITES / _write_rate(layout) * len(layout.traffic.journeys)))
     elif experiment.fault == "disk-full":
         length_s = 2 * BRIEF_S
     elif experiment.fault == "response-lost":
         writes = EXPOSED_WRITES * LOST_PERCENT / max(LOST_PERCENT, experiment.lost_percent)
-        length_s = math.ceil(writes / _route_rate(layout)) + experiment.longer_s
+        length_s = math.ceil(writes / _share_that_commits(experiment, layout) / _route_rate(layout))
+        length_s += experiment.longer_s
     else:
         length_s = BRIEF_S
     if layout.traffic.locustfile:
         length_s += BRIEF_S  # its users may pause between requests
     return length_s
+
+
+def _share_that_commits(experiment: Experiment, layout: Layout) -> float:
+    """Of the writes while responses are lost. A second play, which has seen that share, has its own length."""
+    if experiment.at_commits or experiment.longer_s or not layout.store_of(experiment.service):
+        return 1.0
+    round_trips = layout.round_trips.get((experiment.caller, experiment.service), 1.0)
+    return float((1 - experiment.lost_percent / 100) ** (min(max(round_trips, 1.0), ROUND_TRIPS_MAX) - 1))
 
 
 def as_yaml(document: Document) -> str:

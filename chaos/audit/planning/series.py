@@ -199,6 +199,8 @@ def _on_disks(layout: Layout) -> Iterator[Experiment]:
                 yield disk_full._replace(restarts=True)
                 if layout.traffic.journeys:
                     yield power_off._replace(writes=True)
+                if layout.traffic.journeys and service.store is None:
+                    yield disk_full._replace(writes=True)
 
 
 def _rank(experiment: Experiment, layout: Layout) -> tuple[int, bool]:

@@ -40,7 +40,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.has_left_a_fault = game.method is not None and bool(game.method.active)
     seen.logs = _logs(game, layout)
     seen.host = Host(crowded=was_crowded(evidence.host), was_busy=bool(HostPressure(evidence.host).periods()))
-    seen.cores = processors() * median([sample.own + sample.unattributed for sample in evidence.host] or [1.0])
+    seen.cores = _cores_under_load(evidence)
     load = [operation for operation in evidence.load if operation.op == REQUEST]
     seen.requests = requests_by_route(load, evidence.start_ns, redact)
     seen.has_not_begun = game.deviation is not None
@@ -65,6 +65,13 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.rehearsed = [check for check in verdict.checks if wording_of(check.name)]
     seen.exposures = exposures_in(evidence.history, layout.traffic.journeys, seen.injected_s, seen.healing_s)
     return seen
+
+
+def _cores_under_load(evidence: Evidence) -> float:
+    """Before the load, the processes of a game day start, which is the same for every project."""
+    began_s = min(_times(evidence.events, event="load"), default=0.0)
+    shares = [sample.own + sample.unattributed for sample in evidence.host if sample.end_s > began_s]
+    return processors() * median(shares or [1.0])
 
 
 def _journey_error(game: GameDay, history: History) -> str:

@@ -22,12 +22,17 @@ from reports.rundir import Event
 
 WITHOUT_AFTERMATH = ("baseline", "restore", "upgrade", "surge-control")
 """They have no fault, or watch their stages by themselves."""
+SetBusy = Callable[[bool], None]
+"""Is told whether a play needs the processors. While it only waits for work in the background, another can begin."""
 
 
 class Listener:
     """Hears the events of one experiment's game day."""
 
-    def __init__(self, sandbox: Sandbox, layout: Layout, experiment: Experiment, aftermath: Aftermath) -> None:
+    def __init__(
+        self, sandbox: Sandbox, layout: Layout, experiment: Experiment, aftermath: Aftermath, set_busy: SetBusy
+    ) -> None:
+        self._set_busy = set_busy
         self._sandbox = sandbox
         self._experiment = experiment
         self._aftermath = aftermath
@@ -46,6 +51,7 @@ class Listener:
         """All that judges the recovery goes first, since the restart mends much."""
         try:
             self._aftermath.wait()
+            self._set_busy(True)
             if self.errors_without_load is None:
                 self.errors_without_load = errors_at(self._sandbox, self._traffic, self._traffic.urls)
             restart_callers()
@@ -77,6 +83,8 @@ class Listener:
             self._sandbox.sync()
         if self._watches and event.get("phase") == "method" and event["state"] == "end":
             self._aftermath.begin(event["t"])
+        if event.get("phase") == "quiesce" and event["state"] == "begin":
+            self._set_busy(False)
 
     def _begins_or_ends_counting(self, event: Event) -> bool:
         """Packets are counted around the baseline's last phase, or a fault that can cause retries."""

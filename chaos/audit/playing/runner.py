@@ -30,10 +30,11 @@ from chaos.audit.model.layout import Layout, Link, Traffic, role_of
 from chaos.audit.model.rehearsals import Rehearsals
 from chaos.audit.model.times import Times
 from chaos.audit.planning import playbooks
+from chaos.audit.planning.effects import may_repeat_work
 from chaos.audit.planning.series import RECREATE, Experiment
 from chaos.audit.playing.cloning import Origin
 from chaos.audit.playing.evidence import observe
-from chaos.audit.playing.listener import Listener
+from chaos.audit.playing.listener import Listener, SetBusy
 from chaos.audit.playing.recreation import Recreation
 from chaos.audit.playing.targets import refuse_other_hosts, targets_on
 from chaos.audit.rehearsals.rehearsal import Rehearsal, Setting
@@ -286,7 +287,13 @@ class Runner:
             return Upgrade(setting, self._newer)
         raise InputError(f"the private copy was not prepared for {kind}", hint="Name the playbook's file, not a pipe.")
 
-    def play(self, experiment: Experiment, recovery_s: float, after_s: float = playbooks.AFTER_S) -> Observation:
+    def play(
+        self,
+        experiment: Experiment,
+        recovery_s: float,
+        after_s: float = playbooks.AFTER_S,
+        set_busy: SetBusy = lambda is_busy: None,
+    ) -> Observation:
         """Play an experiment once. Raises :class:`Interrupted` if the user has stopped it."""
         if why := why_locked():
             raise Interrupted(why)
@@ -303,7 +310,7 @@ class Runner:
         if experiment == RECREATE:
             seen = Recreation(self.sandbox, self.layout, self._waves, self.restarts, self.timeout_s).play()
         else:
-            seen = self._play_game_day(experiment, recovery_s, after_s)
+            seen = self._play_game_day(experiment, recovery_s, after_s, set_busy)
         if seen.healing_s:
             self.times.faults_s.append(seen.healing_s - seen.injected_s)
         seen.is_first, seen.is_on_a_clone = is_first, self.is_clone
@@ -327,7 +334,9 @@ class Runner:
         for name, text in self._log_files.added() if self._log_files else ():
             seen.logs[name] = f"{seen.logs.get(name, '')}\n{text}"
 
-    def _play_game_day(self, experiment: Experiment, recovery_s: float, after_s: float) -> Observation:
+    def _play_game_day(
+        self, experiment: Experiment, recovery_s: float, after_s: float, set_busy: SetBusy
+    ) -> Observation:
         playbook, targets = self._write_files(experiment, recovery_s, after_s)
         try:
             prepared, password = self.prepare(str(playbook), targets)
@@ -336,13 +345,14 @@ class Runner:
         stop = StopRequest()
         options = RunOptions(out=self.directory / "runs")
         aftermath = Aftermath(self.sandbox, self.layout, recovery_s, lambda: game.beyond_recovery.set())
-        listener = Listener(self.sandbox, self.layout, experiment, aftermath)
+        listener = Listener(self.sandbox, self.layout, experiment, aftermath, set_busy)
         # Only the main thread can have signals. It passes them on to the others.
         in_main_thread = threading.current_thread() is threading.main_thread()
         try:
             with signals(stop, at_once=True) if in_main_thread else following(self.sandbox.stop, stop):
                 system = self.system(prepared, stop, password)
                 system.is_set_up = self.sandbox.is_set_up
+                system.may_repeat_work = may_repeat_work(experiment, self.layout)
                 if system.restart_callers is not None:
                     system.restart_callers = partial(listener.look_and_restart, system.restart_callers)
                 game = GameDay(prepared, options, stop, listener.hear, system)

@@ -28,6 +28,13 @@ def file_of(text):
     return Path(os.environ["DIRECTORY"], text.encode().hex())
 
 
+def all_notes():
+    try:
+        return json.loads(Path(os.environ["ONE_FILE"]).read_text())
+    except (FileNotFoundError, ValueError):
+        return []
+
+
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         url = urlsplit(self.path)
@@ -46,6 +53,9 @@ class Handler(BaseHTTPRequestHandler):
         elif url.path == "/notes" and "DIRECTORY" in os.environ:
             file = file_of(parse_qs(url.query).get("text", [""])[0])
             self.answer(200, file.read_text() if file.exists() else "")
+        elif url.path == "/notes" and "ONE_FILE" in os.environ:
+            wanted = parse_qs(url.query).get("text", [""])[0]
+            self.answer(200, wanted if wanted in all_notes() else "")
         elif url.path == "/notes":
             rows = database.execute("SELECT text FROM notes WHERE text = ?", parse_qs(url.query).get("text", [""]))
             self.answer(200, json.dumps(rows.fetchall()))
@@ -56,6 +66,8 @@ class Handler(BaseHTTPRequestHandler):
         text = self.rfile.read(int(self.headers["Content-Length"])).decode()
         if "DIRECTORY" in os.environ:
             file_of(text).write_text(text)
+        elif "ONE_FILE" in os.environ:
+            Path(os.environ["ONE_FILE"]).write_text(json.dumps([*all_notes(), text]))
         else:
             database.execute("INSERT INTO notes VALUES (?)", [text])
         self.answer(201, "")

@@ -37,6 +37,12 @@ def test_a_volume_loses_power_however_it_is_mounted(project, volumes, database, 
     assert not list((project.folder / "site").rglob("*.db"))
 
 
+def test_a_file_that_is_rewritten_in_place_is_lost_on_a_full_disk(project):
+    web = notes("data:/data", ONE_FILE="/data/notes.json")
+    _, found, _ = audit(project, "--journey=notes.yaml", "--only=disk-full:web:writes", web=web)
+    assert list(found) == ["loss:web:disk-full"]
+
+
 def test_the_anonymous_volume_of_a_replica_loses_power_and_fills_up(project):
     web = notes("/data", DATABASE="/data/notes.db") | {"scale": 2}
     _, _, result = audit(project, "--only=power-off:web,disk-full:web", web=web)

@@ -95,7 +95,7 @@ def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, tu
         spoil=spoil,
         origin=Origin(),
         sandbox=SimpleNamespace(say=lambda text: None, project=project),
-        play=play,
+        play=lambda *arguments, set_busy=None: play(*arguments),
         add_log_files=lambda seen: None,
         works=lambda: True,
         files=lambda _: (Path("a"), Path("b")),

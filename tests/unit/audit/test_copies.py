@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from blackstart.errors import Deviation
-from chaos.audit.auditing.copies import Copies, copies_for
+from chaos.audit.auditing.copies import Copies, fit_of
 from chaos.audit.auditing.queue import Estimates, Queue
 from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.planning.gaps import of_budget
@@ -21,11 +21,38 @@ GIB = 1 << 30
 
 
 @pytest.mark.parametrize(
-    ("cores", "memory", "free_cores", "fitting"),
-    [(0.3, GIB, 2, 3), (1.2, GIB, 2, 1), (0.2, 5 * GIB, 16, 2), (0.1, 0, 64, 4)],
+    ("cores", "memory", "free_cores", "within_s", "copies", "busy"),
+    [
+        (0.3, GIB, 2, 0, 3, 3),
+        (0.7, GIB, 2, 0, 2, 2),
+        (0.9, GIB, 2, 0, 1, 1),
+        (0.2, 5 * GIB, 16, 0, 2, 2),
+        (0.1, 0, 64, 0, 4, 4),
+        (1.2, GIB, 2, 50, 3, 1),
+        (0.3, GIB, 2, 600, 8, 3),
+        (0.3, 3 * GIB, 2, 600, 3, 3),
+    ],
 )
-def test_copies_fit_the_processors_and_the_memory(cores, memory, free_cores, fitting):
-    assert copies_for(cores, memory, free_cores, 16 * GIB) == fitting
+def test_copies_fit_the_processors_and_the_memory(cores, memory, free_cores, within_s, copies, busy):
+    assert fit_of(cores, memory, free_cores, 16 * GIB, within_s) == (copies, busy)
+
+
+def test_a_copy_that_only_waits_makes_room_for_another():
+    turns, order = Turns(busy_max=1), []
+
+    def play():
+        with turns.take():
+            order.append("second")
+
+    second = threading.Thread(target=play)
+    with turns.take() as set_busy:
+        second.start()
+        wait_until(lambda: turns._changed._waiters, 10)
+        order.append("first waits")
+        set_busy(False)
+        second.join(30)
+        order.append("first ends")
+    assert order == ["first waits", "second", "first ends"]
 
 
 def test_an_estimate_follows_what_experiments_of_its_kind_have_taken():

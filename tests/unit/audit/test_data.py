@@ -40,7 +40,7 @@ def test_every_volume_loses_power_and_fills_up_and_lost_data_is_looked_for_first
     assert names[:2] == ["recreate", "power-off:client:writes"]
     assert {name for name in names if name.startswith(("power-off", "disk-full"))} == {
         "power-off:client", "power-off:client:writes", "disk-full:client", "disk-full:client:and-restart",
-        "power-off:client:/var/log", "disk-full:client:/var/log",
+        "disk-full:client:writes", "power-off:client:/var/log", "disk-full:client:/var/log",
     }  # fmt: skip
 
 

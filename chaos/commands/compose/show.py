@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import sys
 import textwrap
 from collections.abc import Sequence
 
@@ -13,13 +14,15 @@ from rich.text import Text
 
 from blackstart._shared.command_line.terminal import console
 from blackstart._shared.phrases import counted, span
+from blackstart._shared.processors import usable_cores
+from chaos.audit.auditing.copies import Fit, fit_of
+from chaos.audit.auditing.forecast import USUAL_CORES, forecast
 from chaos.audit.auditing.queue import Queue
 from chaos.audit.auditing.whole import Limits
 from chaos.audit.copy import labels
 from chaos.audit.load import entries
 from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.model.stores import kind_by_image
-from chaos.audit.planning.playbooks import duration_s
 from chaos.audit.planning.series import Experiment, impossible, selected, series, unmatched
 from chaos.commands.compose.options import Subject
 from chaos.commands.show import COLOURS
@@ -44,8 +47,9 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
     for experiment in reasons.keys() & experiments:
         _print(console(), f"warning: {experiment.name} cannot be played: {reasons[experiment]}", "yellow")
         experiments.remove(experiment)
-    planned = {experiment: duration_s(experiment, layout, limits.timeout_s) for experiment in experiments}
-    project, total_s = subject.project, sum(planned.values())
+    fit = _expected_fit(subject, layout, limits, len(experiments))
+    total_s, copies, planned = forecast(experiments, layout, limits.timeout_s, fit)
+    project = subject.project
     copied = _copied(subject)
     routes = list(routes_of(list(layout.traffic.urls)))
     journeys = list(layout.traffic.journeys)
@@ -54,7 +58,7 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
         about = {"schema": 1, "project": project.name, "services": list(project.services), "copied": copied}
         about |= {"left_out": left_out, "routes": routes, "journeys": journeys}
         listed = [{"name": one.name, "title": one.title, "seconds": seconds} for one, seconds in planned.items()]
-        print(json.dumps(about | {"experiments": listed, "seconds": total_s}))
+        print(json.dumps(about | {"experiments": listed, "copies": copies, "seconds": total_s}))
         return
     print(f"A private copy of {project.name}: {', '.join(project.services)}")
     for why in left_out:
@@ -74,11 +78,18 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
     width = max((len(experiment.name) for experiment in planned), default=0)
     for experiment, seconds in planned.items():
         print(f"  {seconds:3.0f} s  {experiment.name:{width}}  {experiment.title}")
-    minutes = counted(math.ceil(total_s / 60), "minute")
-    print(f"{counted(len(planned), 'experiment')}, about {minutes} on one copy, and one more for each finding.")
+    minutes = counted(max(1, round(total_s / 60)), "minute")
+    where = "one copy" if copies == 1 else f"{copies} copies"
+    print(f"{counted(len(planned), 'experiment')}, about {minutes} on {where}, and one more for each finding.")
     if limits.budget_s < total_s:
         print("With --budget, they are played in this order for as long as it lasts.")
     print(ESTIMATED)
+
+
+def _expected_fit(subject: Subject, layout: Layout, limits: Limits, experiments: int) -> Fit:
+    if limits.copies or subject.allowed:
+        return Fit(limits.copies or 1, limits.copies or 1)
+    return fit_of(USUAL_CORES, 0, usable_cores(), sys.maxsize, layout.traffic.within_s()).for_only(experiments)
 
 
 def _copied(subject: Subject) -> list[str]:

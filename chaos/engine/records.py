@@ -92,6 +92,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         not_tested=[*about.left_out, *not_tested({fault.kind for fault in faults}, about.own_faults)],
         plant=options.plant,
         promises=about.promises,
+        caches=list(about.caches),
         extra={
             "verbs": {fault.kind: all_faults()[fault.kind].verb for fault in faults if fault.kind in all_faults()},
             "partitions": load.partitions,

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from chaos.engine.view import View
     from chaos.playbook.moments import Moment
     from reports.rundir import CheckResult, Operation, RunDir, Verdict
-    from reports.rundir.records import Promises
+    from reports.rundir.records import Cache, Promises
 
 Ask = Callable[[str, float], str | None]
 """``ask(prompt, timeout_s)``: a person's answer, or None without one in time."""
@@ -325,6 +325,7 @@ class About:
     """The ids of the private copies of the command that plays it, which may become more."""
     nodes_move: bool = False
     """Whether a node may change its zone and rack during a run."""
+    caches: Sequence[Cache] = ()
 
 
 class RunRecords(NamedTuple):

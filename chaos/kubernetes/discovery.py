@@ -16,6 +16,7 @@ from blackstart.errors import InputError
 from blackstart.machine import MachineNode
 from chaos.kubernetes import permissions
 from chaos.kubernetes.api import Json, pinned
+from chaos.kubernetes.caches import kept_caches
 from chaos.kubernetes.machine import Pods, PodsWithAgents, nodes_of_workload, unfit
 from chaos.kubernetes.pods import Pod
 from chaos.kubernetes.settings import Kubernetes
@@ -52,6 +53,7 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
         known = workloads(site)
         for name, spec in targets.nodes.items():
             members += _members(site, targets, name, spec, known)
+        pods = list(site.watch().pods().values())
     if len(members) > NODES_MAX:
         raise InputError(f"the target file names {len(members)} pods; the limit is {NODES_MAX}")
     _refuse_duplicates(members)
@@ -64,6 +66,7 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
         members=tuple(sorted(members, key=attrgetter("name"))),
         machine=machine.name,
         clients_in_zones=bool(settings.image),
+        caches=kept_caches(targets, pods, members),
     )
 
 

@@ -20,6 +20,7 @@ from blackstart._shared.home import write_private
 from blackstart.machine import MachineNode
 from chaos.machines import state_dir
 from chaos.machines.docker.replicas import replica_of
+from reports.rundir.records import Cache
 
 KIND = "targets"
 RECORD = "targets.json"
@@ -41,6 +42,8 @@ class TargetRecord(msgspec.Struct, frozen=True, kw_only=True):
     clients_in_zones: bool = False
     digest: str = ""
     """Hash of the file's content, since other variables select other nodes."""
+    caches: tuple[Cache, ...] = ()
+    """Those that may answer the load's reads, whether they are nodes or not."""
 
     @property
     def directory(self) -> Path:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pkgutil
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +19,9 @@ from chaos.machines.docker.containers import disk_of, networks_of
 from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE, Inspected
 from chaos.machines.record import TargetRecord
+from chaos.systems import caches
 from chaos.systems.file import NODES_MAX, WORD_PATTERN, TargetFile, TargetNode
+from reports.rundir.records import Cache
 
 PLACES = ("az", "rack", "role")
 FINDERS = {
@@ -31,10 +33,12 @@ FINDERS = {
 
 def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     """Find the nodes that a target file names. Raises :class:`InputError` if missing or unsuitable."""
+    source = str(path.resolve())
     if targets.machine:
         nodes = tuple(targets.node(name, spec, spec.role or name) for name, spec in sorted(targets.nodes.items()))
         targets.refuse_unused_roles(nodes)
-        return TargetRecord(id=record_id, source=str(path.resolve()), members=nodes, machine=targets.machine)
+        kept = caches.among_roles(targets, nodes)
+        return TargetRecord(id=record_id, source=source, members=nodes, machine=targets.machine, caches=kept)
     for attribute, finder in FINDERS.items():
         if getattr(targets, attribute):
             found: TargetRecord = pkgutil.resolve_name(finder)(targets, path, record_id)
@@ -44,7 +48,28 @@ def discover(targets: TargetFile, path: Path, record_id: str) -> TargetRecord:
     url = engine.place().url
     with engine.connect(url) as api:
         members = containers(targets, api)
-    return TargetRecord(id=record_id, source=str(path.resolve()), members=tuple(members), engine=url)
+        kept = kept_caches(targets, members, api)
+    return TargetRecord(id=record_id, source=source, members=tuple(members), engine=url, caches=kept)
+
+
+def kept_caches(targets: TargetFile, members: Sequence[MachineNode], api: Any) -> tuple[Cache, ...]:
+    """The caches among the nodes, and in their Compose projects: a cache need not be a target."""
+    if targets.load is None or not caches.reads_through_application(targets):
+        return ()
+    running = api.containers(all=False)
+    names = {member.container: member.name for member in members}
+    projects = {it["Labels"].get(PROJECT) for it in running if it["Id"] in names} - {None}
+    found: dict[str, list[str]] = {}
+    for listed in running:
+        labels = listed["Labels"] or {}
+        is_part = listed["Id"] in names or labels.get(PROJECT) in projects
+        if is_part and caches.is_cache(_service(listed), [listed["Image"]], labels):
+            found.setdefault(_service(listed), []).append(listed["Id"])
+    remedy = "play on a private copy, with --compose" if targets.load.journey else caches.USE_A_JOURNEY
+    return tuple(
+        Cache(name=name, nodes=[names[it] for it in ids if it in names], remedy=f"{remedy}; {caches.UNLESS_NONE}")
+        for name, ids in sorted(found.items())
+    )
 
 
 def containers(targets: TargetFile, api: Any) -> list[MachineNode]:

@@ -13,6 +13,7 @@ from chaos.machines.agent.host import HostError
 from chaos.machines.linux import for_each
 from chaos.machines.record import TargetRecord
 from chaos.machines.ssh.machine import SshMachine
+from chaos.systems.caches import among_roles
 from chaos.systems.file import TargetFile, TargetNode
 
 IS_PROGRAM = ("sh", "-c", 'test -x "$(command -v -- "$1")"', "sh")
@@ -32,7 +33,7 @@ def discover_hosts(targets: TargetFile, path: Path, record_id: str) -> TargetRec
         if (other := seen.setdefault(member.address, member.name)) != member.name:
             hint = "Faults of the network hit a whole host: name one service on each."
             raise InputError(f"{other} and {member.name} are both at {member.address}", hint=hint)
-    return replace(record, members=members)
+    return replace(record, members=members, caches=among_roles(targets, members))
 
 
 def _as_written(targets: TargetFile, name: str, spec: TargetNode, config: str) -> MachineNode:

@@ -98,7 +98,11 @@ class ExternalSystem(InstrumentedSystem):
         unmarked = _unmarked(self.targets, self.record, on_copy=prepared.on_copy)
         promises = promises_of(self.targets, prepared.plan.nodes)
         unseen, nodes_move = frozenset(checks()) - seen, self.targets.kubernetes is not None
-        self.about = About(KIND, self.record.id, shared, unseen, unmarked, promises, nodes_move=nodes_move)
+        # A private copy's runner empties them, and has its own controls for that.
+        caches = () if prepared.on_copy and prepared.subject.journeys else self.record.caches
+        self.about = About(
+            KIND, self.record.id, shared, unseen, unmarked, promises, nodes_move=nodes_move, caches=caches
+        )
         self.clock = RealClock(stop)
         self.scheduler = Threads(self.clock, stop)
         self.restart_callers: Callable[[], None] | None = None

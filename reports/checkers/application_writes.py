@@ -28,6 +28,7 @@ from reports.checkers.workloads.journey import DUPLICATED, FATES, LATE, LOST, NE
 from reports.rehearsals import RESTORE_BACKUP
 from reports.rundir import CheckResult, Event, Finding, RunDir, read_events
 from reports.rundir.history import CHANGE, JOURNEYS, QUERY, Operation
+from reports.rundir.records import Cache
 
 NAME = "journey"
 UNLISTED = "not-listed"
@@ -44,9 +45,12 @@ BY_REPAIR = "by_repair"
 """In the finding of a write that a drill's players have lost: the two times of :func:`_lost_by_repair`."""
 _DESTRUCTIVE = ("power-off", "crash", "disk-lost", "disk-error", "bit-rot")
 """The faults that can lose earlier writes by themselves."""
+_KEEPING = frozenset({
+    "latency", "bandwidth", "packet-duplication", "response-lost", "slow-disk", "cpu-pressure", "clock-skew",
+    "clock-drift", "node-cordon", "surge",
+})  # fmt: skip
+"""The faults under which every node runs, and every write reaches its store. Any other can lose data."""
 READ_PAST_CACHES = "also after a restart of the callers and caches"
-CACHES_KEPT = "unless a cache that is filled on writing hides a loss"
-MAY_HIDE_MORE = "a cache may hide further losses"
 _WORDS = {
     LOST: ("was lost", "were lost"),
     DUPLICATED: ("was duplicated", "were duplicated"),
@@ -95,7 +99,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
     steps = [event for event in events if event["event"] in ("step", "restart")]
     mitigations = [event for event in events if event["event"] == "incident" and event["state"] == "mitigated"]
     strikes = strikes_of(run, history.start_ns)
-    return check(history, strikes, last_ns(steps), last_ns(mitigations), may_cache=run.read_plan().foreign)
+    return check(history, strikes, last_ns(steps), last_ns(mitigations), caches=run.read_plan().caches)
 
 
 def check(
@@ -104,12 +108,9 @@ def check(
     last_step_ns: int = 0,
     mitigated_ns: int = 0,
     *,
-    may_cache: bool = True,
+    caches: Sequence[Cache] = (),
 ) -> CheckResult:
-    """The times are a drill's: when its players have last done something, and when its incident was over.
-
-    Our database caches no items.
-    """
+    """The times are a drill's: when its players have last done something, and when its incident was over."""
     tallies = _tallies(history.operations, [strike for strike in strikes if strike.kind == RESTORE_BACKUP])
     cases, doubts = [], []
     disagreeing = 0
@@ -123,6 +124,7 @@ def check(
     second_reading = list(filter(is_past_caches, history.operations))
     for control in filter(_is_control, second_reading):
         doubts.append(f"a cache may hide a loss, since the writes were not read again after a restart: {control.error}")
+    doubts += _hidden_losses(caches, strikes)
     if why := _why_unproven(history.operations, tallies):
         cases, doubts = [], [why]
     fates = Counter(case.anomaly.kind for case in cases)
@@ -144,16 +146,24 @@ def check(
     if findings and doubts:
         counts[DOUBTS] = len(doubts)
     fine = all_there(acknowledged, counts)
-    if may_cache:
-        fine += f", {READ_PAST_CACHES if second_reading else CACHES_KEPT}"
+    if second_reading:
+        fine += f", {READ_PAST_CACHES}"
     bad = _by_cause(cases, findings, strikes, history.start_ns)
-    if fates[LOST] and may_cache and not second_reading:
-        bad += f"; {MAY_HIDE_MORE}"
     result = conclude(NAME, history, acknowledged, findings, unsure=shortened(doubts), fine=fine, bad=lambda _: bad)
     carried = []
     for fate in FATES:
         carried += [finding for finding in findings if finding["fate"] == fate][:FINDINGS_MAX]
     return replace(result, findings=carried, counts=counts, excused=[*result.excused, *excused])
+
+
+def _hidden_losses(caches: Sequence[Cache], strikes: Sequence[Strike]) -> Iterator[str]:
+    """A cache that is filled on writing shows every read what a fault has taken from another node."""
+    for cache in caches:
+        for strike in strikes:
+            is_on_the_cache = bool(strike.targets) and set(strike.targets) <= set(cache.nodes)
+            if strike.kind not in _KEEPING and not is_on_the_cache:
+                yield f"the cache {cache.name} may hide writes that '{strike.name}' has lost: {cache.remedy}"
+                break
 
 
 def _was_held_up(case: Case, strikes: Sequence[Strike], mitigated_ns: int) -> bool:

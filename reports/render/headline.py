@@ -100,9 +100,6 @@ def _main_proof(verdict: Verdict) -> str:
 def _journeys_proof(check: CheckResult) -> str:
     if check.counts.get(application_writes.AFTER_THE_BACKUP):
         return "the backup has every earlier write"
-    if check.why.endswith(application_writes.CACHES_KEPT):
-        read = every(check.looked_at, "acknowledged write was", "acknowledged writes were")
-        return f"{read} read back; a loss behind a cache was not excluded"
     there = f"{every(check.looked_at, 'acknowledged write is', 'acknowledged writes are')} there"
     were_all_listed = check.counts.get(application_writes.UNLISTED) == 0
     if were_all_listed and not check.counts.get(application_writes.REPLACED):

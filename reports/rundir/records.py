@@ -74,6 +74,15 @@ class Promises(msgspec.Struct, frozen=True, kw_only=True):
     loss_window_s: float = 0.0
 
 
+class Cache(msgspec.Struct, frozen=True, kw_only=True):
+    """A cache that nothing empties before a run's last reads. ``nodes`` are those of the run's that are part of it,
+    and ``remedy`` says how to get past it."""
+
+    name: str
+    nodes: list[str] = []
+    remedy: str = ""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """``plan.json``: everything decided before anything was touched, and all that judging a stored run needs.
 
@@ -105,6 +114,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     not_tested: list[str] = []
     plant: str | None = None
     promises: Promises | None = None
+    caches: list[Cache] = []
     extra: dict[str, Any] = {}
 
     @property

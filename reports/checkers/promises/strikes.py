@@ -36,6 +36,7 @@ class Strike(NamedTuple):
     injected_ns: int
     healed_ns: int = NEVER_NS
     name: str = ""
+    targets: tuple[str, ...] = ()
 
     def explains(self, write: Write) -> bool:
         """Whether this fault can have lost the write, however old the write was."""
@@ -65,7 +66,8 @@ def strikes_of(run: RunDir, start_ns: int) -> list[Strike]:
             began_ns[name] = now_ns
         elif state == "injected":
             active[name] = len(strikes)
-            strikes.append(Strike(event.get("fault_kind", ""), began_ns.pop(name, now_ns), now_ns, name=name))
+            kind, targets = event.get("fault_kind", ""), tuple(event.get("targets", ()))
+            strikes.append(Strike(kind, began_ns.pop(name, now_ns), now_ns, name=name, targets=targets))
         elif state == "healed" and name in active:
             place = active.pop(name)
             strikes[place] = strikes[place]._replace(healed_ns=now_ns)

@@ -12,6 +12,7 @@ from reports.checkers import application_writes as run_check
 from reports.checkers.evidence import History
 from reports.checkers.promises.strikes import Strike
 from reports.checkers.workloads.journey import check
+from reports.rundir.records import Cache
 from tests.helpers.oracles.journeys import history_of
 
 MOMENTS = 16
@@ -97,7 +98,26 @@ def test_each_finding_has_its_request_its_time_and_its_fault():
     ]
     gone = "gone between a read at 0.0 s and one at 0.1 s, with 'cut' and 'mute' in between"
     assert result.why.startswith(f"3 writes were lost (POST /orders, sent at 0.0 s, {gone}); 1 write was")
-    assert result.why.endswith("; a cache may hide further losses")
+
+
+@pytest.mark.parametrize(
+    ("kind", "targets", "has_cache", "lost", "result"),
+    [
+        ("power-off", ("db",), True, [], "unknown"),
+        ("power-off", ("db", "cache"), True, [], "unknown"),
+        ("vendor.fault", ("db",), True, [], "unknown"),
+        ("power-off", ("db",), True, [3], "failed"),
+        ("power-off", ("db",), False, [], "ok"),
+        ("power-off", ("cache",), True, [], "ok"),
+        ("latency", ("db",), True, [], "ok"),
+    ],
+)
+def test_behind_a_cache_a_fault_that_can_lose_data_is_untested(kind, targets, has_cache, lost, result):
+    caches = [Cache(name="redis", nodes=["cache"], remedy="add a line")] * has_cache
+    strike = Strike(kind, 1000, 2000, 3000, "it", targets)
+    checked = run_check.check(History(history_of(10, lost)), [strike], caches=caches)
+    assert checked.result == result
+    assert ("cache" in checked.why, "add a line" in checked.why) == (result != "ok", result != "ok")
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ def test_a_load_on_a_sound_application_passes_cleans_up_and_stores_no_secret(beg
     shop.store("somebody else's order")
     day.load_until(lambda: len(shop.orders) > 20)
     assert day.check() == ("ok", {})
-    assert day.result.why.endswith("are there exactly once, unless a cache that is filled on writing hides a loss")
+    assert day.result.why.endswith("are there exactly once")
     assert list(shop.orders.values()) == ["somebody else's order"]
     routes = {operation.key for operation in load_operations(day.history().operations)}
     assert routes == {"POST /api/orders", "GET /api/orders/{id}"}

@@ -16,7 +16,7 @@ from chaos.machines.claims import GAME_DAY, Use
 from chaos.machines.record import TargetRecord
 from chaos.playbook import parse
 from chaos.systems import file
-from chaos.systems.discovery import PROJECT, SERVICE, containers
+from chaos.systems.discovery import PROJECT, SERVICE, containers, kept_caches
 from chaos.systems.locks import refuse_taken
 from chaos.systems.resolve import unjudgeable
 
@@ -25,8 +25,8 @@ def container(name: str, labels: dict[str, str] | None = None, status: str = "ru
     project, service, _ = name.split("-")
     own = {PROJECT: project, SERVICE: service, **(labels or {})}
     return {
-        "Id": name, "Names": [f"/{name}"], "Labels": own, "Config": {"Labels": own}, "State": {"Status": status},
-        "HostConfig": {"NetworkMode": "default", "PidMode": "", **host},
+        "Id": name, "Image": service, "Names": [f"/{name}"], "Labels": own, "Config": {"Labels": own},
+        "State": {"Status": status}, "HostConfig": {"NetworkMode": "default", "PidMode": "", **host},
         "NetworkSettings": {"Networks": {"default": {"IPAddress": "192.0.2.1"}}},
     }  # fmt: skip
 
@@ -52,6 +52,25 @@ def found(text: str) -> list[tuple[str, ...]]:
 def test_without_a_list_the_containers_that_label_themselves_are_the_nodes() -> None:
     assert found("compose: shop") == [("web-1", "web", "a", "shop-web-1"), ("web-2", "web", "b", "shop-web-2")]
     assert found("labels: {team: x}") == [("web", "web", "a", "other-web-1")]
+
+
+@pytest.mark.parametrize(
+    ("other", "is_cache"),
+    [
+        (container("shop-kv-1") | {"Image": "registry:5000/library/valkey:8@sha256:0"}, True),
+        (container("shop-pagecache-1"), True),
+        (container("shop-kv-1", {"blackstart.cache": "true"}), True),
+        (container("shop-redis-1", {"blackstart.cache": "false"}), False),
+        (container("shop-metrics-1") | {"Image": "oliver006/redis_exporter"}, False),
+        (container("other-redis-1"), False),
+    ],
+)
+def test_a_cache_of_the_project_is_found_although_it_is_no_target(other: dict[str, Any], is_cache: bool) -> None:
+    load = {"journey": ["notes.yaml"], "host": "http://localhost"}
+    targets = file.TargetFile.model_validate({"compose": "shop", "load": load})
+    db = MachineNode(name="db", role="db", az="a", container="shop-db-1")
+    caches = kept_caches(targets, [db], SimpleNamespace(containers=lambda all: [*THERE, other]))
+    assert [(cache.name, cache.nodes) for cache in caches] == [(other["Labels"][SERVICE], [])] * is_cache
 
 
 def test_a_list_is_all_that_there_is() -> None:

@@ -5,6 +5,7 @@ Usage: ``python -m loadgen.driver check CLIENT PROFILE WORKLOAD [SETTING...] | l
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import sys
@@ -17,6 +18,9 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from random import Random
+
+import msgspec
 
 from blackstart.client import BadClient, Invocation, Node
 from blackstart.errors import InputError
@@ -36,6 +40,7 @@ PATIENCE_S = 1.0
 SWEEPERS_A_NODE = 4
 USERS_AN_OPENING = 8
 KINDS_OF_ERROR_MAX = 50
+MESSAGES_FOR_LATER = 20
 FINAL_READS, SWEPT = "final-reads.json", "sweep.jsonl"
 
 
@@ -192,6 +197,14 @@ def final_reads(orders: Orders) -> list[Invocation]:
                     raise TypeError(f"it must yield instances of blackstart.Invocation, not {read!r:.60}")
                 reads[json.dumps(read)] = read  # its value may be a list, which cannot be hashed
     return list(reads.values())
+
+
+def messages_for_later(orders: Orders) -> list[Invocation]:
+    """Enqueues to a queue that the load has not used."""
+    workload = workload_of(msgspec.structs.replace(orders, prefix=f"{orders.prefix}later-", keys=1))
+    invocations = map(workload.next, itertools.repeat(Random(orders.seed)))
+    enqueues = (invocation for invocation in invocations if invocation.function not in workload.reads)
+    return list(itertools.islice(enqueues, MESSAGES_FOR_LATER))
 
 
 def _functions(profile: str, workload: str) -> list[str]:

@@ -14,8 +14,10 @@ from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.planning.prepare import Prepared
 from chaos.planning.timing import shifted
-from chaos.search.earlier_writes import sample_after
+from chaos.search.earlier_writes import of_an_earlier_run, sample_after
 from chaos.search.schedules import schedule_of
+from chaos.systems.legacy import Legacy
+from chaos.systems.system import ExternalSystem
 from reports.run_claims import OF_THE_PLATFORM
 from reports.rundir import Operation, RunDir, Verdict
 
@@ -72,20 +74,29 @@ class Player:
         """The plays since the system has started afresh."""
         self._earlier: list[Operation] = []
         """A sample of what those have written."""
+        self._messages: list[Operation] = []
+        """What the latest has left in a queue."""
+        self._legacy = Legacy()
 
     def go_on_after(self, play: Play) -> None:
-        """Leave a private copy as a play has left it, if that has passed and has damaged nothing for good."""
+        """Leave the system as a play has left it, if that has passed and has damaged nothing for good."""
         is_damaged = any(strike.action.fault.permanent for strike in schedule_of(play.prepared.playbook))
-        if play.prepared.on_copy and play.has_passed and not is_damaged:
+        if self._keeps_data(play.prepared) and play.has_passed and not is_damaged:
             self._is_used = False
-            self._earlier = sample_after(play.run, play.verdict, self._earlier, Random(play.prepared.seed))
+            rng = Random(play.prepared.seed)
+            self._earlier = sample_after(play.run, play.verdict, self._earlier, self._legacy.setups, rng)
+            self._messages = [of_an_earlier_run(enqueue, play.run) for enqueue in self._legacy.messages]
+
+    def _keeps_data(self, prepared: Prepared) -> bool:
+        """The user's command for a reset runs after every play."""
+        return prepared.on_copy or not self.environment.starts_afresh
 
     def take_back(self, play: Play) -> None:
         """Before a play that never began is played again.
 
         A copy that earlier faults have left unsteady must not get away with it, so only an unused one starts afresh.
         """
-        if play.prepared.on_copy and self.age > 1:
+        if self._keeps_data(play.prepared) and self.age > 1:
             self._is_used, self.age = False, self.age - 1
 
     def prepare(self, playbook: str, seed: int | None) -> Prepared:
@@ -95,17 +106,24 @@ class Player:
         if self._is_used:
             self.environment.start_afresh()
             self._is_used, self.age, self._earlier = False, 0, []
+            self._messages, self._legacy = [], Legacy()
         return self.environment.prepare(playbook, seed, self.values)
 
-    def play(self, prepared: Prepared) -> Play:
-        """Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it. If the play was over by
+    def play(self, prepared: Prepared, *, may_go_on: bool = False) -> Play:
+        """If the search ``may_go_on`` after it, the play leaves writes for the next to read.
+
+        Raises :class:`Interrupted` once the faults are reverted, if a person has stopped it. If the play was over by
         then and has shown a violation, that is returned, and the next play raises."""
         self._is_used = True
         self.age += 1
         stop = StopRequest()
         with signals(stop, at_once=True):
-            options = replace(self._options, earlier=self._earlier)
+            options = replace(self._options, earlier=[*self._earlier, *self._messages])
+            self._messages, self._legacy.messages = [], []  # they can be read only once
             game = self.environment.game_day(prepared, options, stop, _ignore, _ignore)
+            if may_go_on and self._keeps_data(prepared):
+                assert isinstance(game.system, ExternalSystem)
+                game.system.legacy = self._legacy
             verdict = game.play()
         play = Play(prepared, game.run, verdict)
         if stop.ended == "interrupted" or stop.hurry.is_set():

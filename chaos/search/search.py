@@ -138,7 +138,7 @@ class Search:
         prepared = self._player.prepare(playbook, record.seed + record.drawn)
         progress = f"[{span(self._spent_s)} of {span(self._seconds)}] schedule {record.drawn + 1}"
         self._say(f"{progress}: {in_words(schedule_of(prepared.playbook))}")
-        play = self._player.play(prepared)
+        play = self._player.play(prepared, may_go_on=True)
         took_s = time.monotonic() - began_s
         self._spent_s += took_s
         record.seconds = round(record.seconds + took_s, 1)

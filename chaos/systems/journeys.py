@@ -28,6 +28,7 @@ from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
 from chaos.systems.file import OwnLoad
+from chaos.systems.legacy import Setup, source_in_later_runs
 from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad, Launch
 from chaos.systems.troubles import LoadFails
 from loadgen.journey import driver, file
@@ -123,6 +124,7 @@ class JourneyLoad(CustomLoad):
         has_restore = any(action.kind == RESTORE_BACKUP for action in prepared.plan.actions)
         self._may_lose_accounts = prepared.playbook.is_drill or has_restore
         self._on_copy = prepared.on_copy
+        self._run = records.run
 
     def _secrets(self) -> dict[str, str]:
         return {driver.SECRETS_VARIABLE: msgspec.json.encode(self._known).decode()}
@@ -199,6 +201,10 @@ class JourneyLoad(CustomLoad):
         if self._may_lose_accounts and self._set_up_again(writes, check):
             writes = writes_in(read_history(self._history)[0])
         self._orders = msgspec.structs.replace(self._orders, may_repeat_work=self.may_repeat_work)
+        if self.legacy is not None:
+            self._share_setups(self.legacy.setups, {written.terms.source for written in writes})
+            if self._on_copy:  # it is thrown away, so nothing needs cleaning up
+                writes = [it._replace(terms=msgspec.structs.replace(it.terms, deleted=False)) for it in writes]
         (self._directory / driver.WRITES).write_bytes(msgspec.json.encode(writes))
         with closing(Tail(self._directory / driver.PROGRESS)) as progress:
 
@@ -212,6 +218,19 @@ class JourneyLoad(CustomLoad):
             swept = self._run_sweep([*DRIVER, SWEEP, str(limit_s)], math.inf, look)
             look()
         return swept
+
+    def _share_setups(self, setups: dict[str, Setup], sources: set[str]) -> None:
+        """Have the writes of earlier runs read with what their setups have captured, and add this run's setups."""
+        journeys = dict(self._orders.journeys)
+        for source in sources & setups.keys():
+            journey, captured = setups[source]
+            journeys[source] = journeys[journey]
+            self._known.captured[source] = dict(captured)
+            self._known.usual[source] = self._known.usual[journey]
+        self._orders = msgspec.structs.replace(self._orders, journeys=journeys)
+        for journey in self._files:
+            if captured := self._known.captured[journey]:
+                setups[source_in_later_runs(journey, self._run)] = Setup(journey, captured)
 
     def _set_up_again(self, writes: Sequence[Written], check: Callable[[], None]) -> bool:
         """A repair or restore may lose the journeys' accounts with the data, and a read without one proves nothing.

@@ -39,10 +39,11 @@ from chaos.machines.linux import for_each
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
 from chaos.systems.file import OwnLoad
+from chaos.systems.legacy import Legacy
 from chaos.systems.surges import curve_of
 from loadgen import urls
 from loadgen.clients.base import PASSWORD_VARIABLE
-from loadgen.driver import FINAL_READS, SWEPT, final_reads
+from loadgen.driver import FINAL_READS, SWEPT, final_reads, messages_for_later
 from loadgen.fleet import Credentials, Driver
 from loadgen.profiles import profile_named
 from loadgen.recorder import ORDERS_VARIABLE, TABLE, Orders, encoded
@@ -51,7 +52,7 @@ from reports.checkers.evidence import History
 from reports.checkers.promises.elements import form_of
 from reports.checkers.promises.losses import losses_of
 from reports.checkers.workloads.registry import DEFAULT
-from reports.rundir import RunDir
+from reports.rundir import Operation, RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import SWEEP, Acknowledgements, read_history
 from reports.rundir.records import Promises
@@ -64,6 +65,8 @@ LOOK_S = 0.1
 USERS_MAX = 500
 """Each user takes two threads of one process."""
 NOTHING_READ = {"keys": 0, "answered": 0}
+FOR_LATER = f"{SWEEP}-for-later"
+"""The writer of the messages that a later run is to find."""
 DETAILS = ("boot", "by_op", "latency", "routes", "statuses")
 """The fields of the statistics that stay out of the timeline."""
 
@@ -151,6 +154,8 @@ class CustomLoad:
         self.leaders: Callable[[], Collection[str]] = tuple
         """The nodes that lead now."""
         self._leader = ""
+        self.legacy: Legacy | None = None
+        """Set if a later run may read this one's writes again."""
         self._password = os.environ.get(PASSWORD_VARIABLE, "") if password is None else password
         KNOWN.add([self._password])
         self._own, self._cluster, self._emit = own, cluster, records.emit
@@ -356,6 +361,24 @@ class CustomLoad:
     def sweep(self, limit_s: float, check: Callable[[], None]) -> Line:
         if not self._orders.client or self.in_vain():
             return {**NOTHING_READ, "problems": []}
+        swept = self._read_finally(limit_s, check)
+        if self.legacy is not None and form_of(self._orders.promises) == "queue" and not swept["problems"]:
+            self.legacy.messages = self._leave_messages(limit_s, check)
+        return swept
+
+    def _leave_messages(self, limit_s: float, check: Callable[[], None]) -> list[Operation]:
+        """Fill a new queue. That belongs to the history of the run that drains it, and so is taken out of this one."""
+        (self._directory / FINAL_READS).write_text(json.dumps(messages_for_later(self._orders)))
+        apart = self._directory / FOR_LATER
+        apart.mkdir()
+        try:
+            self._run_sweep([*DRIVER, FOR_LATER, str(limit_s)], limit_s, check)
+        finally:
+            for file in self._history.glob(f"{FOR_LATER}*.log"):
+                file.rename(apart / file.name)
+        return read_history(apart)[0]
+
+    def _read_finally(self, limit_s: float, check: Callable[[], None]) -> Line:
         (self._directory / FINAL_READS).write_text(json.dumps(final_reads(self._orders)))
         if self._orders.promises.lagging:
             self._settle(check)

@@ -39,6 +39,7 @@ from chaos.systems.crowds import WithCrowds
 from chaos.systems.file import TargetFile
 from chaos.systems.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.journeys import JourneyLoad
+from chaos.systems.legacy import Legacy
 from chaos.systems.load import CustomLoad
 from chaos.systems.locks import refuse_taken
 from chaos.systems.locustfile import LocustLoad
@@ -113,6 +114,8 @@ class ExternalSystem(InstrumentedSystem):
         """Cleared for a private copy on which the faults strike nothing that has a part in a job."""
         self.rehearsals: dict[str, JudgingProcedure] = {}
         """Set for a private copy, by the kind of action."""
+        self.legacy: Legacy | None = None
+        """Set by a search whose next game day may meet this one's data."""
         self._password = password
         self._secrets = secrets
         self._plug_in: System | None = None
@@ -173,6 +176,7 @@ class ExternalSystem(InstrumentedSystem):
         load = self._load = self._new_load()
         self._closing.callback(load.close)
         load.leaders = health.leaders
+        load.legacy = self.legacy
         for rehearsal in self.rehearsals.values():
             rehearsal.join(self.records, self.stop)
             health.ending(self.nodes)

@@ -343,7 +343,8 @@ def _finding(case: Case, strikes: Sequence[Strike], start_ns: int) -> Finding:
     answer = "was acknowledged" if write.outcome == "ok" else "got no acknowledgement"
     what = f"{terms['request']} of {write.key} at {sent_s:.2f} s, {when}, {answer}; {anomaly.what}"
     if vanished is not None:
-        what = f"{terms['request']} of {write.key} at {sent_s:.2f} s {answer}; {anomaly.what}"
+        sent = "in an earlier run" if write.is_earlier else f"at {sent_s:.2f} s"
+        what = f"{terms['request']} of {write.key} {sent} {answer}; {anomaly.what}"
         what += f" ({vanishing.period([vanished], start_ns)}, {vanishing.blame(vanished, strikes)})"
         between = vanishing.faults_between(vanished, strikes)
         strike = between[-1] if strike and between else strike
@@ -412,6 +413,8 @@ def _by_cause(cases: Sequence[Case], findings: Sequence[Finding], strikes: Seque
         sent_s = [finding["invoked_s"] for _, finding in own]
         first, last = f"{min(sent_s):.1f} s", f"{max(sent_s):.1f} s"
         details = [request, f"sent at {first}" if first == last else f"sent from {first} to {last}"]
+        if earlier := sum(case.write.is_earlier for case, _ in own):
+            details[1] = f"{'sent' if earlier == len(own) else f'{earlier:,} of them sent'} in an earlier run"
         if vanished := [case.vanished for case, _ in own if case.vanished]:
             details.append(f"gone {vanishing.period(vanished, start_ns)}")
         details.append(cause)

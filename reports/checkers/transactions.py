@@ -46,7 +46,7 @@ def check(history: History, *, at_least: int = COMMITTED_MIN) -> CheckResult:
     anomalies, unsure = _judge_lists(lists)
     findings = [_finding(anomaly, lists, history.start_ns) for anomaly in anomalies]
     findings += [_finding(anomaly, accounts, history.start_ns) for anomaly in violations(accounts, _asked, steps_of)]
-    good = [operation.op for operation in operations if operation.outcome == "ok"]
+    good = [operation.op for operation in operations if operation.outcome == "ok" and not operation.is_earlier]
     writes, reads = good.count("twrite"), good.count("tread")
     if min(writes, reads) < at_least:
         unsure = f"only {writes} transactional writes and {reads} reads succeeded: that proves nothing"

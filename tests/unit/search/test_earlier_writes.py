@@ -1,5 +1,6 @@
 """What earlier plays have written to a copy is read again, and judged by the usual checks."""
 
+import json
 from random import Random
 
 import pytest
@@ -8,7 +9,7 @@ from blackstart.excuses import Excuse
 from chaos.search.earlier_writes import ITEMS_A_PLAY, ITEMS_MAX, sample_after
 from loadgen.driver import final_reads
 from loadgen.recorder import Orders
-from reports.checkers import durability, linearizability
+from reports.checkers import durability, linearizability, transactions
 from reports.checkers.evidence import History
 from reports.metrics import load_operations
 from reports.rundir import CheckResult, RunDir, Verdict
@@ -39,7 +40,7 @@ def test_a_write_of_an_earlier_play_must_still_be_there(tmp_path, found, result)
     first = play(tmp_path, 1, ["old"])
     record(first, "other", (101, "put", "old", "late", "unknown"))
     second = play(tmp_path, 2, ["new"])
-    write_operations(second.history, sample_after(first, PASSED, [], Random(0)))
+    write_operations(second.history, sample_after(first, PASSED, [], {}, Random(0)))
     assert {read.key for read in final_reads(Orders(run=str(second.path), nodes=[]))} == {"old", "new"}
     record(second, "sweep-more", (210, "final", "old", found))
     history = History.read(second.history)
@@ -51,9 +52,26 @@ def test_a_write_of_an_earlier_play_must_still_be_there(tmp_path, found, result)
 
 @pytest.mark.parametrize(("excuse", "keys"), [(Excuse.LOSS_WINDOW, set()), (Excuse.LAGGING_NODE, {"old", "new"})])
 def test_the_sample_begins_anew_after_a_loss_that_was_excused(tmp_path, excuse, keys):
-    earlier = sample_after(play(tmp_path, 1, ["old"]), PASSED, [], Random(0))
+    earlier = sample_after(play(tmp_path, 1, ["old"]), PASSED, [], {}, Random(0))
     verdict = Verdict(verdict="passed", checks=[CheckResult(name="durability", result="ok", excused=[excuse.of("x")])])
-    assert {it.key for it in sample_after(play(tmp_path, 2, ["new"]), verdict, earlier, Random(0))} == keys
+    assert {it.key for it in sample_after(play(tmp_path, 2, ["new"]), verdict, earlier, {}, Random(0))} == keys
+
+
+@pytest.mark.parametrize(("found", "result"), [(["v1"], "ok"), ([], "failed")])
+def test_so_must_an_append_to_a_list(tmp_path, found, result):
+    def transact(run, writer, second, op, kind, element, observed=None):
+        with HistoryWriter(run.history / f"{writer}.log", writer) as history:
+            number = history.invoke(op, "load", "", json.dumps([[kind, "old", element]]), t_ns=second * 10**9)
+            seen = None if observed is None else json.dumps([[kind, "old", observed]])
+            history.complete(number, "ok", value=seen, t_ns=second * 10**9 + 1000)
+
+    first, second = (RunDir.create(tmp_path, name, 1) for name in ("first", "second"))
+    transact(first, "load", 1, "twrite", "append", "v1")
+    transact(first, "sweep", 2, "tread", "r", None, ["v1"])
+    write_operations(second.history, sample_after(first, PASSED, [], {}, Random(0)))
+    assert {read.key for read in final_reads(Orders(run=str(second.path), nodes=[]))} == {"old"}
+    transact(second, "sweep", 3, "tread", "r", None, found)
+    assert transactions.check(History.read(second.history), at_least=0).result == result
 
 
 def test_the_sample_stays_small_and_has_writes_of_many_ages(tmp_path):
@@ -61,6 +79,6 @@ def test_the_sample_stays_small_and_has_writes_of_many_ages(tmp_path):
     for number in range(1, 11):
         run = play(tmp_path, number, [f"{number}-{key}" for key in range(2 * ITEMS_A_PLAY)])
         write_operations(run.history, sample)
-        sample = sample_after(run, PASSED, sample, Random(number))
+        sample = sample_after(run, PASSED, sample, {}, Random(number))
     keys = {operation.key for operation in sample}
     assert (len(keys), len(sample), len({key.partition("-")[0] for key in keys})) == (ITEMS_MAX, 2 * ITEMS_MAX, 10)

@@ -27,6 +27,7 @@ from chaos.search.search import Search
 from chaos.search.strengthening import Limits
 from chaos.systems.exploring import Exploring
 from chaos.systems.file import OwnLoad
+from chaos.systems.legacy import Legacy
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
 
 NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)]
@@ -51,7 +52,7 @@ class Pretender(Player):
         self.environment = SimpleNamespace(starts_afresh=starts_afresh)
         self.directory, self.judge = directory, judge
         self.schedules, self.ages, self.controls = [], [], []
-        self._is_used, self.age, self._earlier = False, 0, []
+        self._is_used, self.age, self._earlier, self._legacy = False, 0, [], Legacy()
 
     def prepare(self, playbook, seed):
         if self._is_used:
@@ -72,7 +73,7 @@ class Pretender(Player):
             on_copy=self.environment.starts_afresh,
         )
 
-    def play(self, prepared):
+    def play(self, prepared, *, may_go_on=False):
         schedule = schedule_of(prepared.playbook)
         (self.schedules if schedule else self.controls).append(schedule)
         self.ages.append(self.age)

@@ -10,6 +10,7 @@ from chaos.search.player import has_injected
 from chaos.search.rates import is_significant, repeats_for
 from chaos.search.schedules import Schedule
 from chaos.search.trials import TRIES, Failure, Trial, Trials
+from reports.expectations import FAILOVER
 
 
 def play_control(schedule: Schedule, trials: Trials) -> None:
@@ -28,10 +29,7 @@ def _play_pair(schedule: Schedule, trials: Trials, progress: str) -> None:
     """Both plays count, or neither: a search may be interrupted between them."""
     violation = trials.violation
     struck = _with_faults(schedule, trials, progress)
-    exposed_s = max(strike.action.at + strike.for_s for strike in schedule)
-    if struck is not None:
-        exposed_s = struck.exposed_s
-    spared = _without_faults(schedule, exposed_s, trials, progress)
+    spared = _without_faults(schedule, _exposure_s(violation.kind, schedule, struck), trials, progress)
     if spared is not None:
         violation.failed_without, violation.played_without = violation.without_faults.plus(
             has_failed=trials.recurs_in(spared)
@@ -40,6 +38,15 @@ def _play_pair(schedule: Schedule, trials: Trials, progress: str) -> None:
         violation.failed, violation.played = violation.with_faults.plus(has_failed=trials.recurs_in(struck))
         if trials.recurs_in(struck):
             trials.replayer.adopt(Failure(schedule, struck.verdict, struck.run))
+
+
+def _exposure_s(kind: str, schedule: Schedule, struck: Trial | None) -> float:
+    """For how long a play without faults must go on, to give the violation the same chance."""
+    if kind == FAILOVER:
+        return 0.0  # no leader has to be replaced, so the answer is known once the system serves
+    if struck is not None:
+        return struck.exposed_s
+    return max(strike.action.at + strike.for_s for strike in schedule)
 
 
 def _with_faults(schedule: Schedule, trials: Trials, progress: str) -> Trial | None:

@@ -75,7 +75,10 @@ class Pretender(Player):
 
     def play(self, prepared, *, may_go_on=False):
         schedule = schedule_of(prepared.playbook)
-        (self.schedules if schedule else self.controls).append(schedule)
+        if schedule:
+            self.schedules.append(schedule)
+        else:
+            self.controls.append(prepared.plan.method_s)
         self.ages.append(self.age)
         self._is_used, self.age = True, self.age + 1
         outcome = self.judge(schedule) if schedule else self.without_faults
@@ -457,6 +460,19 @@ def test_a_failover_that_was_never_seen_is_a_gap(tmp_path, monkeypatch):
     record = read_record(tmp_path)
     record.conclude([], None)
     assert [claim.label for claim in record.claims if claim.blocks] == ["untested:failover:member"]
+
+
+@pytest.mark.parametrize(("kind", "controls_s"), [("failover", 0), ("durability", 120)])
+def test_a_control_lasts_as_long_as_the_faults_unless_time_cannot_change_its_answer(
+    tmp_path, monkeypatch, kind, controls_s
+):
+    for module in ("player", "trials"):
+        monkeypatch.setattr(f"chaos.search.{module}.violations_in", lambda verdict: [kind] * bool(verdict.faults))
+    monkeypatch.setattr("chaos.search.violations._why", lambda *_: "it does not hold")
+    monkeypatch.setattr("chaos.search.violations._exposed_s", lambda play: play.prepared.plan.method_s and 120)
+    record, player = search(tmp_path, lambda schedule: schedule[0], Record(targets_digest="", seed=1), pairs=10)
+    assert (record.violation.cause, player.controls) == ("faults", [controls_s] * 10)
+    assert [strike.for_s for (strike,) in player.schedules[-10:]] == [120] * 10
 
 
 def test_a_leader_that_no_fault_has_struck_is_a_gap():

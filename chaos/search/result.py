@@ -8,9 +8,8 @@ from typing import Literal
 
 import msgspec
 
-from blackstart._shared.phrases import counted, listed, sentence, span
+from blackstart._shared.phrases import counted, listed, sentence, shortened, span
 from blackstart.claims import Claim, Stop, Word, as_id, decide
-from blackstart.excuses import Excuse
 from blackstart.nodes import NodeRef
 from chaos.search.rates import Tally, fisher_p
 
@@ -274,7 +273,7 @@ class Result(msgspec.Struct, kw_only=True):
     others: list[Violation] = []
     """Those that ``violation`` has taken the place of, or that its shrinking came across. They may be other bugs."""
     undrawn: list[str] = []
-    """Each kind of fault with each aim that no schedule has had yet."""
+    """Each kind of fault with each aim that no schedule has played yet."""
     failovers_s: dict[str, float | None] = {}
     """By role, how long it took until another node led; None if none did."""
     claims: list[Claim] = []
@@ -297,12 +296,16 @@ class Result(msgspec.Struct, kw_only=True):
             yield Claim("plays", "untested", why)
         if coverage.schedules:
             met = listed([counted(coverage.fault_count, "fault"), *coverage.traffic()])
-            idle = [Excuse.IDLE_TARGETS.of(f"no {it} hit the application's traffic") for it in coverage.always_idle()]
-            yield Claim("promises", "held", f"it kept its promises through {met}", coverage.fault_count, tuple(idle))
+            yield Claim("promises", "held", f"it kept its promises through {met}", coverage.fault_count)
         for kind in dict.fromkeys(survives):
             if kind not in coverage.faults:
                 why = f"no schedule has played {kind}, which it promises to survive"
                 yield Claim(as_id(f"fault:{kind}"), "untested", why, stopped=is_stopped)
+        for kind in coverage.always_idle():
+            yield Claim(as_id(f"fault:{kind}"), "untested", f"no {kind} has hit the application's traffic")
+        if self.undrawn:
+            why = f"no schedule has played {shortened(self.undrawn)}; go on with --resume"
+            yield Claim("tour", "untested", why, stopped=is_stopped)
         for kind, what in coverage.never_played():
             if kind in coverage.faults:
                 yield Claim(as_id(f"fault:{kind} of {what}"), "untested", "it was always left out", excluded=True)
@@ -336,7 +339,7 @@ class Result(msgspec.Struct, kw_only=True):
         for role, seconds in self.failovers_s.items():
             yield f"failover of {role}: {'none' if seconds is None else f'{seconds:g} s'}"
         if self.undrawn and self.violation is None:
-            yield f"never drawn: {'; '.join(self.undrawn)}"
+            yield f"never played: {'; '.join(self.undrawn)}"
         if self.violation is not None and len(self.coverage.faults) > 1:
             yield "a violation ends the search, and may hide others: search again after the repair"
         for play in self.false_starts:

@@ -105,16 +105,22 @@ class Search:
                 record.toured += len(schedule)
         else:
             play = self._play(self._random())
-        # Some pairs are played before their turn: to measure a failover, or by an earlier release.
-        played = {f"{kind} of {aim}" for kind, aims in record.coverage.faults.items() for aim in aims}
-        pending = dict.fromkeys(map(tour.in_words, tour.pairs[record.toured :]))
-        record.undrawn = [pair for pair in pending if pair not in played]
+        record.undrawn = self._unplayed(tour)
         record.write(self._directory)
         if play.has_passed and self._has_proved_something:
             play.discard()
         self._player.refuse_to_follow(play)
         if self._inconclusive == INCONCLUSIVE_MAX:
             raise Deviation(f"{INCONCLUSIVE_MAX} runs in a row proved nothing")
+
+    def _unplayed(self, tour: Tour) -> list[str]:
+        """The pairs of the tour whose turn has not come, or that were left out when it came."""
+        coverage, pairs = self._record.coverage, list(map(tour.in_words, tour.pairs))
+        # Some pairs are played before their turn: to measure a failover, or by an earlier release.
+        played = {f"{kind} of {aim}" for kind, aims in coverage.faults.items() for aim in aims}
+        left_out = {f"{kind} of {aim}" for kind, aim in coverage.never_played()}
+        pending = left_out.union(pairs[self._record.toured :]) - played
+        return [pair for pair in dict.fromkeys(pairs) if pair in pending]
 
     @property
     def _has_proved_something(self) -> bool:

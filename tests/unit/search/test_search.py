@@ -459,7 +459,7 @@ def test_a_failover_that_was_never_seen_is_a_gap(tmp_path, monkeypatch):
         search(tmp_path, stopping_at(2, lambda schedule: "passed"), Record(targets_digest="", seed=1))
     record = read_record(tmp_path)
     record.conclude([], None)
-    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:failover:member"]
+    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:tour", "untested:failover:member"]
 
 
 @pytest.mark.parametrize(("kind", "controls_s"), [("failover", 0), ("durability", 120)])
@@ -534,15 +534,32 @@ def test_a_pass_names_the_faults_that_were_drawn_and_never_played():
     assert "  power-off: all nodes 1, leader of member 1" in record.lines()
 
 
-@pytest.mark.parametrize(("played", "is_named"), [(1, True), (2, False)])
-def test_a_pass_names_a_kind_of_fault_only_if_it_never_hit_the_application(played, is_named):
+@pytest.mark.parametrize(("played", "verdict"), [(1, "invalid"), (2, "passed")])
+def test_a_kind_of_fault_that_never_hit_the_application_is_a_gap(played, verdict):
     record = Record(targets_digest="", seed=1)
     record.coverage.schedules = 1
     for _ in range(played):
         record.coverage.count_fault("latency", "db", None)
     record.coverage.count_idle("latency")
     record.conclude(["latency"], None)
-    assert (record.verdict, "idle-targets" in record.why) == ("passed", is_named)
+    assert record.verdict == verdict
+
+
+@pytest.mark.parametrize(("plays", "is_left_out", "gaps"), [(3, False, ["tour"]), (9, False, []), (9, True, ["tour"])])
+def test_a_search_passes_only_once_each_fault_has_had_each_aim(tmp_path, monkeypatch, plays, is_left_out, gaps):
+    def without_cut_followers(play):
+        coverage = coverage_of(play)
+        if coverage.faults.get("partition", {}).pop("follower of member", 0):
+            coverage.count_missed("partition", "follower of member")
+        return coverage
+
+    if is_left_out:
+        monkeypatch.setattr("chaos.search.search.coverage_of", without_cut_followers)
+    with pytest.raises(Interrupted):
+        search(tmp_path, stopping_at(plays, lambda schedule: "passed"), Record(targets_digest="", seed=1))
+    record = read_record(tmp_path)
+    record.conclude([], None)
+    assert [claim.id for claim in record.claims if claim.blocks] == gaps
 
 
 def paused_once():

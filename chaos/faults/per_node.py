@@ -171,7 +171,7 @@ class PerNode(Fault[Any, Linux | Simulator]):
 
 def _hits_on(target: _Target) -> Hits:
     assert isinstance(target.kind, LinkFault)
-    return target.kind.count_hits(target.victim)
+    return target.kind.count_hits(target.victim)._replace(bypass=target.victim.bypass)
 
 
 def _peers(spec: Spec, node: str) -> list[str]:

@@ -76,6 +76,7 @@ class OnAgents(Remote):
             network=self._network(node),
             cgroup=victim.host.call("freezer_of", pid=victim.process[0]),
             peers=victim.peers and [*victim.peers, *self._fronts(peers)],
+            bypass="" if everybody else next(self._shared_fronts(peers), ""),
             others=others,
             routes=partial(services.routes, self.site.api, self.site.settings.namespace),
         )
@@ -137,11 +138,18 @@ class OnAgents(Remote):
 
     def _fronts(self, nodes: Sequence[str]) -> Iterator[str]:
         """The addresses of the Services that lead to these nodes and no others."""
+        return (address for address, is_shared in self._services_of(nodes) if not is_shared)
+
+    def _shared_fronts(self, nodes: Sequence[str]) -> Iterator[str]:
+        """Those that also lead to others. A caller's packets show only that address, so its rules cannot pick."""
+        return (address for address, is_shared in self._services_of(nodes) if is_shared)
+
+    def _services_of(self, nodes: Sequence[str]) -> Iterator[tuple[str, bool]]:
         uids = {pod.uid for node in nodes for pod in self._pods_of(node)}
         for address, service in self._services.items():
             behind = {pod.uid for pod in self.site.watch().labelled(service["selector"])}
-            if behind and behind <= uids:
-                yield address
+            if behind & uids:
+                yield address, not behind <= uids
 
     def links(self, source: str, target: str) -> Sequence[Link]:
         """Also through a Service, unless it would refuse connections because its pod is not ready."""

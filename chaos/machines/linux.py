@@ -74,6 +74,8 @@ class Victim:
     data: str = ""
     peers: Sequence[str] | None = None
     """The addresses that :meth:`Kind.peers` selects; None for all traffic."""
+    bypass: str = ""
+    """An address by which it may reach those peers without the fault, since that also leads to others."""
     others: Sequence[tuple[str, int]] = ()
     """Running peers that may be probed: address, and a port that it listens on, or 0."""
     routes: Callable[[str, str], Sequence[Route] | None] = no_routes

@@ -21,6 +21,8 @@ class Hits(NamedTuple):
     crossed: int = 0
     share: float = 0.0
     """Of what crosses it, the share that it is to hit. 0 if it picks by other traits, such as the port."""
+    bypass: str = ""
+    """An address by which the application's traffic may have gone past it."""
 
     @property
     def has_missed(self) -> bool:
@@ -35,6 +37,10 @@ def judge_hits(by_target: Mapping[str, Hits], did: str, things: str = "packets")
             f"on {shortened(list(missed))} it {did} none of the application's {things}, though {crossed:,} crossed it"
         )
         return Effect("not-confirmed", told, 0)
+    for target, it in by_target.items():
+        if it.bypass and it.hit == 0:
+            why = f"they may go through {it.bypass}, which also leads to others; name all of these in 'peers'"
+            return Effect("not-confirmed", f"on {target} it {did} none of the application's {things}: {why}", 0)
     hit = sum(it.hit or 0 for it in by_target.values())
     crossed = sum(it.crossed for it in by_target.values() if it.share)
     if any(it.hit is None for it in by_target.values()):

@@ -36,6 +36,11 @@ def test_a_fault_without_a_hit_is_confirmed_only_if_none_was_due(by_target, stat
     assert effect.detail.endswith(detail)
 
 
+@pytest.mark.parametrize(("hit", "state"), [(0, "not-confirmed"), (3, "confirmed")])
+def test_a_fault_without_a_hit_is_not_confirmed_if_the_traffic_could_go_past_it(hit, state):
+    assert judge_hits({"a": Hits(hit, bypass="192.0.2.9")}, "dropped").state == state
+
+
 @pytest.mark.parametrize(("taken", "hit"), [(50, 40), (0, 0)])
 def test_with_netem_a_packet_is_hit_only_if_its_queue_has_taken_any(taken, hit):
     answers = {"counters": {"own_hit": 40, "crossed": 40}, "taken_by_netem": taken}

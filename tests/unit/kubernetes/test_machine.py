@@ -16,6 +16,7 @@ from chaos.kubernetes.machine import PodsWithAgents, with_clients
 from chaos.kubernetes.pods import selects
 from chaos.kubernetes.settings import Kubernetes
 from chaos.machines.agent.host import HostError
+from chaos.machines.linux import Linux, Victim
 from chaos.machines.registry import connect
 from chaos.nemesis.nemesis import Nemesis
 from chaos.playbook.questions import Question
@@ -233,3 +234,15 @@ def test_a_cut_counts_the_applications_packets_at_both_of_its_ends(namespace):
     agent.call.side_effect = lambda operation, **_: {"hit": 9, "own_hit": 4} if operation == "counters" else [1, 2]
     machine.site.agent = lambda _: agent
     assert machine.own_packets_stopped(Lease("f0", 15), {("web-1", "web-3")}, "drop") == 8
+
+
+@pytest.mark.parametrize(("peers", "bypass"), [(["web-2"], "192.0.2.50"), (["web-2", "web-3"], ""), (["web-1"], "")])
+def test_a_service_that_also_leads_to_others_is_a_way_past_a_fault_on_some_peers(namespace, monkeypatch, peers, bypass):
+    machine = namespace.with_agents()
+    namespace.objects["services"] = [{"spec": {"selector": {"app": "web"}, "clusterIP": "192.0.2.50"}}]
+    machine.site.watch().labelled = lambda _: [machine.pod("web-2"), machine.pod("web-3")]
+    host = SimpleNamespace(call=lambda *_, **__: "")
+    plain = Victim(host=host, name="web-1", tag="t", process=(1, 1), network=None, peers=peers)
+    monkeypatch.setattr(Linux, "victim", lambda *_, **__: plain)
+    monkeypatch.setattr(machine, "_network", lambda _: None)
+    assert machine.victim(None, "web-1", peers, everybody=False).bypass == bypass

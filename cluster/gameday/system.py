@@ -27,6 +27,7 @@ from cluster.gameday.releases.fleet import DeployableFleet
 from cluster.gameday.shift.day import DayShift
 from cluster.gameday.shift.leaders import Leaders
 from cluster.gameday.watch import CALL_TIMEOUT_S, WATCHED
+from cluster.runtime.control import ControlError
 from cluster.runtime.shift import Shift, write_shift
 from loadgen.profiles import profile_named
 
@@ -73,7 +74,7 @@ class DynamoSystem(InstrumentedSystem):
         """Call a node without waiting, and ignore what comes of it."""
 
         def call() -> None:
-            with suppress(Exception), self.machine.control() as control:  # each kind of cluster has errors of its own
+            with suppress(ControlError), self.machine.control() as control:
                 control(node, method, params, CALL_TIMEOUT_S)
 
         threading.Thread(target=call, name="notify", daemon=True).start()

@@ -176,7 +176,7 @@ def test_wiping_the_data_fails(shop, fault):
         attempt = reach_the_host.format(*on_host.getsockname())
         assert "refused" in player.shell(f'docker compose exec web python3 -c "{attempt}" 2>&1', check=False)
     verdict = player.verdict()
-    assert (verdict["verdict"], refuted(verdict)) == ("failed", ["journey"]), verdict["why"]
+    assert (verdict["verdict"], refuted(verdict)) == ("failed", ["journey", "data.lost"]), verdict["why"]
     assert verdict["incident"]["lost_writes"] > 10
     assert verdict["incident"]["mitigated_s"] is not None
     (run,) = shop.folder.glob("runs/2*")

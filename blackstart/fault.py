@@ -147,6 +147,10 @@ class Fault(FaultDescription[OptionsT], Generic[OptionsT, MachineT]):
         """Whether it has run its course, so that its ``for`` need not be awaited. Asked only on Kubernetes."""
         return False
 
+    def remains(self, machine: MachineT, spec: Spec) -> str:
+        """What is left of it that will hurt again, as a clause. A drill asks while its load seems to have recovered."""
+        return ""
+
     def verify_end(self, machine: MachineT, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
         """Just before reverting, verify the fault again if any nodes were ``restarted`` externally; else None."""
         if not restarted:

@@ -7,7 +7,7 @@ from typing import Any, Final
 from blackstart._shared.phrases import listed, span
 from canaries.dashboard.state import PageState
 from reports.drill.player_steps import RECORDED
-from reports.drill.steps import STEPS, awaited
+from reports.drill.steps import STEPS, awaited, respite
 from reports.drill.timeline import zone_at
 from reports.rundir import Plan
 
@@ -34,7 +34,7 @@ def drill(state: PageState, now_s: float) -> dict[str, Any] | None:
         "well_for": span(settings["well_for"]),
         "zone": zone_at(state.zero_wall or 0.0),
         "timeline": [row._asdict() | {"clock": row.clock} for row in rows],
-        "awaited": awaited(state.harmed_routes, state.unknown_routes),
+        "awaited": awaited(state.harmed_routes, state.unknown_routes) or respite(state.remains),
         "times": _times(state),
     }
 
@@ -47,7 +47,8 @@ def _rules(state: PageState, plan: Plan) -> list[str]:
     settings = plan.extra["drill"]
     if limit := settings.get("limit"):
         rules.append(f"You have {limit} to repair the fault, from its injection.")
-    rules.append(f"The drill ends once the load has been healthy again for {span(settings['well_for'])}.")
+    well_for = span(settings["well_for"])
+    rules.append(f"The drill ends once the load has been healthy again for {well_for}, unless a relapse is in sight.")
     rules.append("A repair that loses data fails it.")
     if plan.on_copy:
         rules.append(RECORDED)

@@ -91,6 +91,8 @@ class PageState(SystemState):
     harmed_routes: list[str] = field(default_factory=list)
     unknown_routes: list[str] = field(default_factory=list)
     """Both keep a drill's incident from being mitigated."""
+    remains: str = ""
+    """And so does what is left of its fault."""
     catalog: Catalog = field(default_factory=Catalog)
     jobs: set[str] = field(default_factory=set)
     open_incidents: dict[str, OpenIncident] = field(default_factory=dict)
@@ -378,6 +380,9 @@ class PageState(SystemState):
         self.harmed_routes = list(map(str, event["harmed"]))
         self.unknown_routes = list(map(str, event["unknown"]))
 
+    def _remains(self, t: float, event: Mapping[str, Any]) -> None:
+        self.remains = str(event["what"])
+
     def _notify(self, t: float, event: Mapping[str, Any]) -> None:
         if event["result"] == "told":
             self.unreached.pop(str(event["receiver"]), None)
@@ -452,6 +457,7 @@ _HANDLERS = {
     "alerts": PageState._alerts,
     "incident": PageState._incident,
     "awaited": PageState._awaited,
+    "remains": PageState._remains,
     "lobby": PageState._lobby,
     "deadline": PageState._deadline,
     "canaries": PageState._canaries,

@@ -24,7 +24,7 @@ from chaos.engine.corruption import CorruptionLedger
 from chaos.engine.drill.incident import IncidentWatch
 from chaos.engine.pause import MethodPause
 from chaos.engine.stop import StopRequest
-from chaos.engine.system import Ask, Clock, Injection, Scheduler, Targets, Work, is_refusal
+from chaos.engine.system import Ask, Clock, Injection, Lingering, Scheduler, Targets, Work, is_refusal
 from chaos.engine.view import View
 from chaos.errors import NotThere
 from chaos.faults.registry import faults
@@ -331,7 +331,8 @@ class Method:
         if standing.action.number in self._unconfirmed:
             incident.call_off()  # the run is invalid already, so nobody should wait for it
         else:
-            yield from incident.hold(end_s, on_harm)
+            remains = standing.fault.remains if isinstance(standing.fault, Lingering) else str
+            yield from incident.hold(end_s, on_harm, remains)
             yield from incident.await_diagnosis(end_s)  # what is left of the fault is evidence
         incident.witness.ignore(standing.action.targets)
         self._heal(standing.action.number)

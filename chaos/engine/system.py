@@ -290,6 +290,15 @@ class Procedure(Protocol):
         ...
 
 
+@runtime_checkable
+class Lingering(Protocol):
+    """An injected fault that can tell a repair from a respite."""
+
+    def remains(self) -> str:
+        """What is left of it that will hurt again, as a clause; empty if nothing is."""
+        ...
+
+
 class JudgingProcedure(Procedure, Protocol):
     """A multi-step playbook action that adds claims of its own to the verdict, as a rehearsed restore does."""
 

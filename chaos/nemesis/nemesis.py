@@ -259,6 +259,13 @@ class PreparedFault:
                 return effect is not None and effect.state != "confirmed"
         return False
 
+    def remains(self) -> str:
+        """What is left of the fault that will hurt again, as a clause; empty if nothing is."""
+        try:
+            return self._fault.remains(self._machine, self.spec)
+        except (PlatformError, FaultRefused, HostError) as error:
+            return f"the fault could not be read back: {error}"
+
     def renew(self) -> None:
         """Restart the lease, unless the fault has been reverted."""
         assert self._journal is not None

@@ -8,7 +8,7 @@ from typing import Final
 
 from blackstart._shared.phrases import seconds, span
 from reports.alerts.timeline import Watched
-from reports.drill.steps import ALERT, CAUSE, MITIGATED, STEPS, ResponseStep, awaited
+from reports.drill.steps import ALERT, CAUSE, MITIGATED, STEPS, ResponseStep, awaited, respite
 from reports.rundir import Expectation
 from reports.rundir.verdict import Incident
 
@@ -50,6 +50,8 @@ def _graded(
         return result(measured="not known", result="unknown", why=step.clause(incident))
     if step == ALERT and incident.mitigated_s is not None and incident.mitigated_s < (limit_s or 0.0):
         return result(measured=measured, result="unknown", why="the harm ended before an alert was due, and none came")
+    if step == MITIGATED and incident.remains:
+        return result(measured="not known", result="unknown", why=respite(incident.remains))
     if step == MITIGATED and (routes := awaited(incident.harmed_routes, incident.unknown_routes)):
         return result(measured=measured, result="failed", why=f"{step.missing}: {routes}")
     return result(measured=measured, result="failed", why=step.missing)

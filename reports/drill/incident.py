@@ -75,6 +75,8 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
         return incident
     incident, harm_s = _with_harm(incident, sources, injected_s, harm["since_s"])
     incident = _with_awaited_routes(incident, sources.events)
+    if remains := [event["what"] for event in sources.events if event.get("event") == "remains"]:
+        incident = replace(incident, remains=remains[-1])
     if incident.mitigated_s is not None:
         by_itself = has_ended_by_itself(injection.get("fault_kind", ""), steps_in(sources.events), injection["wall"])
         incident = replace(incident, needed_no_repair=by_itself)

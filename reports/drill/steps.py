@@ -64,6 +64,11 @@ def awaited(harmed: Sequence[str], unknown: Sequence[str]) -> str:
     return ", and ".join(clauses)
 
 
+def respite(remains: str) -> str:
+    """Why a healthy load is no mitigation, as a clause; empty if nothing remains of the fault."""
+    return remains and f"the load is healthy, but {remains}"
+
+
 def impact(incident: Incident) -> str:
     """What the load's users met, as a clause."""
     fates = [f"{incident.failed:,} failed"]

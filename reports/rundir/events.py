@@ -70,6 +70,7 @@ lobby      of a drill. state: open, with left_out: {route: the error that it has
 deadline   of a drill. of: repair | diagnosis, until_s: when the players' time for it ends
 step       of a drill on a private copy: what the players have done, as in :mod:`reports.drill.player_steps`
 awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
+remains    of a drill, when it changes: what is left of the fault although the load is healthy, or ""
 restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
 page       name, url: a page that is served during the run. The terminal prints it
 note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come;

@@ -395,6 +395,8 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     """Those that had not recovered when the incident ended."""
     unknown_routes: list[str] = []
     """Those that had had too few requests by then to be judged."""
+    remains: str = ""
+    """If the load was healthy when the time was up: what was left of the fault, and would have hurt again."""
 
 
 class PodEvent(msgspec.Struct, kw_only=True, frozen=True):

@@ -55,6 +55,8 @@ class IncidentWatch:
         """Until the injection, it shows what the players break."""
         self._assessment = Assessment()
         self._awaited = _awaited_in(self._assessment)
+        self._remains = ""
+        """Why a healthy load is no mitigation yet."""
         self._injected_s = 0.0
         self.was_mitigated = False
 
@@ -97,11 +99,14 @@ class IncidentWatch:
 
     # The incident.
 
-    def hold(self, end_s: float, on_harm: Callable[[], object]) -> Work:
-        """Wait until the incident is mitigated, or until ``end_s`` and the time that the facilitator adds."""
+    def hold(self, end_s: float, on_harm: Callable[[], object], remains: Callable[[], str]) -> Work:
+        """Wait until the incident is mitigated, or until ``end_s`` and the time that the facilitator adds.
+
+        ``remains`` says what is left of the fault that will hurt again.
+        """
         self.witness.ignore(())
         added_s, told_s, is_doubted = 0.0, None, False
-        while not self.is_mitigated() and self._clock.now() < end_s + added_s and not self._options.is_time_up():
+        while not self._is_repaired(remains) and self._clock.now() < end_s + added_s and not self._options.is_time_up():
             more_s = marks.added_s(self._entries()) - added_s
             added_s += more_s
             self._prolong(more_s)
@@ -139,9 +144,17 @@ class IncidentWatch:
             self._emit("awaited", **awaited)
         return self._assessment.state is State.HEALTHY
 
+    def _is_repaired(self, remains: Callable[[], str]) -> bool:
+        is_well = self.is_mitigated()
+        left = remains() if is_well else ""
+        if left != self._remains:
+            self._remains = left
+            self._emit("remains", what=left)
+        return is_well and not left
+
     def _end(self) -> None:
         recovered_s = self._assessment.recovered_s
-        if self.has_hurt and recovered_s is not None:
+        if self.has_hurt and recovered_s is not None and not self._remains:
             self.was_mitigated = True
             self._emit("incident", state="mitigated", since_s=recovered_s - self._run.start_boot_s)
         else:

@@ -6,12 +6,14 @@ from collections.abc import Sequence
 
 from pydantic import Field
 
+from blackstart._shared.phrases import listed
 from blackstart.capabilities import Disk
 from blackstart.change import ENDED, Change, Effect, Lease
 from blackstart.errors import FaultRefused
 from blackstart.fault import Fault, Spec
 from blackstart.options import Strict
 from chaos.faults.fields import Duration
+from chaos.machines.files import TEMPORARY_BYTES
 from chaos.machines.linux import Linux
 
 MIB = 1 << 20
@@ -69,6 +71,15 @@ class DiskFull(Fault[DiskFullOptions, Disk]):
 
     def verify(self, machine: Disk, spec: Spec, lease: Lease) -> Effect:
         return Effect.worst({node: self._effect_on(machine, node) for node in spec.targets})
+
+    def remains(self, machine: Disk, spec: Spec) -> str:
+        if not machine.external:  # a node of our database steps aside, which is a mitigation
+            return ""
+        # A store that has got one more page takes writes until that is full, which may be minutes at a low rate.
+        full_at = int(self.options.left_mib * MIB) + TEMPORARY_BYTES
+        free = {node: machine.free_bytes(node) for node in spec.targets}
+        full = [node for node, room in free.items() if room is not None and room <= full_at]
+        return f"the disk of {listed(full)} is still full" if full else ""
 
     def verify_end(self, machine: Disk, spec: Spec, lease: Lease, restarted: Sequence[str]) -> Effect | None:
         if restarted or not self.options.every:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from blackstart._shared.phrases import capitalised, counted, listed, shortened
@@ -10,7 +10,7 @@ from blackstart.errors import Deviation
 from blackstart.excuses import Excused
 from chaos.audit.judging.explanations import log_excerpt
 from chaos.audit.judging.observation import Observation
-from chaos.audit.model.layout import Layout
+from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.planning.series import SURGE_EXPERIMENT, Experiment
 from reports.audit.result import Finding, Outcome, Untested, as_label
 from reports.checkers.application_writes import AFTER_THE_BACKUP, DOUBTS, fates_in_words
@@ -87,7 +87,8 @@ def of_checks(experiment: Experiment, seen: Observation, layout: Layout) -> Exam
         outcome.evidence["write"] = seen.journey.looked_at
         if seen.journey.result != "unknown":
             outcome.excused += seen.journey.excused
-    not_held = {check.name for check in checks if check.result != "ok"}
+    not_held = {check.name for check in checks if check.result != "ok" and WARNINGS not in check.counts}
+    has_lost_writes = seen.journey is not None and seen.journey.result == "failed"
     held = []
     for check in checks:
         wording = wording_of(check.name)
@@ -99,8 +100,9 @@ def of_checks(experiment: Experiment, seen: Observation, layout: Layout) -> Exam
             outcome.excused += check.excused
         elif check.result == "failed":
             examination.findings.append(_finding_of(check, experiment, seen, layout))
-        else:
+        elif not (WARNINGS in check.counts and has_lost_writes):  # or else that finding tells of the warning
             examination.gaps.append(_gap_of(check, f"in {experiment.name}, it is not known whether {claim}", not_held))
+    examination.gaps += _of_updates(experiment, layout.traffic)
     outcome.claim = listed(held)
     outcome.evidence["stage"] = len(seen.rehearsed)
     outcome.notes.append(CAVEATS[experiment.name])
@@ -126,6 +128,14 @@ def _gap_of(check: CheckResult, unknown: str, not_held: Collection[str]) -> Unte
     if causes:
         return Untested(label, f"{unknown}: see {causes[0]}")
     return Untested(label, f"{unknown}: {check.why}", blocks=True, excused=tuple(check.excused))
+
+
+def _of_updates(experiment: Experiment, traffic: Traffic) -> Iterator[Untested]:
+    """The controls count their volumes as tested, so nothing else would name what they alone read."""
+    for source in sorted(traffic.journeys.keys() - traffic.creating_journeys().keys()):
+        why = f"{source} takes no part in {experiment.name}, since its next update would hide a loss"
+        advice = "give a --journey that creates such items, and accept this gap"
+        yield Untested(as_label(f"untested:{experiment.name}:{source}"), f"{why}; {advice}", blocks=True)
 
 
 def _of_the_load(experiment: Experiment, journey: CheckResult) -> CheckResult:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
@@ -23,9 +24,12 @@ from chaos.audit.restarts import Restarts
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunRecords
 from chaos.systems.troubles import Cause, Trouble
+from loadgen.journey.final_reads import Sightings
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import write_some
 from loadgen.workloads.journey import Written
+from reports.checkers.application_writes import fates_in_words
+from reports.checkers.workloads.journey import LOST, NEVER_FINISHED
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_s
 
@@ -56,6 +60,16 @@ class Refuted(Exception):
     def __init__(self, why: str, service: str = "") -> None:
         super().__init__(why)
         self.service = service
+
+
+def ends_in_words(missing: Sequence[Written], sightings: Sightings, *, were_done: bool) -> str:
+    """What has become of some writes that no read shows, as a clause."""
+    absent = [written for written in missing if sightings[written.value] is False]
+    ends = Counter(NEVER_FINISHED if written.terms.within_s and not were_done else LOST for written in absent)
+    clauses = [fates_in_words(ends)] if absent else []
+    if unread := len(missing) - len(absent):
+        clauses.append(f"{counted(unread, 'write')} cannot be read")
+    return ", and ".join(clauses)
 
 
 class Rehearsal(ABC):
@@ -197,14 +211,17 @@ class Rehearsal(ABC):
     def _await_background_work(self, writes: Sequence[Written]) -> None:
         self._sandbox.sleep(max(written.due_s for written in writes) - boot_s())
 
-    def _require_shown(self, trials: Trials, writes: Sequence[Written]) -> None:
-        """Raises :class:`Refuted` unless a read shows each write, and no cache could have."""
+    def _require_shown(self, trials: Trials, writes: Sequence[Written], *, were_done: bool = False) -> None:
+        """Raises :class:`Refuted` unless a read shows each write, and no cache could have.
+
+        They ``were_done`` if an earlier read has shown them.
+        """
         self._restarts.empty_caches()
         sightings = trials.sightings_of(writes, PATIENCE_S, self._note)
         if missing := [written for written in writes if not sightings[written.value]]:
-            fate = "are missing" if False in sightings.values() else "cannot be read"
+            fates = ends_in_words(missing, sightings, were_done=were_done)
             requests = shortened(sorted({written.terms.request for written in missing}))
-            raise self._explained(f"{len(missing)} of {counted(len(writes), 'write')} {fate} ({requests})")
+            raise self._explained(f"{fates} ({requests}), of {len(writes)}")
 
     def _explained(self, symptom: str) -> Refuted:
         """A failure of requests, with its likely cause. A service can seem to have started, and then keep crashing."""

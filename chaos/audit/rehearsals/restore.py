@@ -79,7 +79,11 @@ class Restore(Rehearsal):
         if is_restored:
             self._come_back(trials, boot_s() - restore_s)  # our look at the files takes none of its time
             for place, started in self._all_files(before).items():
-                self._compare(place, Versions(before[place], after[place], restored[place], started))
+                is_read = volumes.is_read(self._sandbox, self._layout, place, before)
+                self._compare(place, Versions(before[place], after[place], restored[place], started), is_read=is_read)
+            for place in volumes.stores_in_doubt(self._sandbox, self._layout, before):
+                why = "the project has data in several places, and no control has shown that a journey reads this one"
+                self._undecided(":".join([VOLUME, *place]), f"{why}; 'blackstart audit --backup' has such controls")
 
     # The backup.
 
@@ -112,9 +116,12 @@ class Restore(Rehearsal):
         return warnings
 
     def _succeeded(self, claim: str, why: str, steps: int, warnings: Sequence[str]) -> None:
-        why = "; but ".join([why, *warnings])
-        counts = {WARNINGS: len(warnings)} if warnings else {}
-        self.checks.append(CheckResult(name=claim, result="ok", looked_at=steps, why=why, counts=counts))
+        if not warnings:
+            self._held(claim, why, steps)
+            return
+        # What has failed may be data that no journey writes.
+        counts = {WARNINGS: len(warnings)}
+        self.checks.append(CheckResult(name=claim, result="unknown", why="; ".join(warnings), counts=counts))
 
     def _let_run(self, services: Collection[str]) -> None:
         """Have exactly these services up."""
@@ -236,9 +243,9 @@ class Restore(Rehearsal):
     def _all_files(self, places: Collection[Place]) -> dict[Place, Files]:
         return {place: self._sandbox.contents(*place, EVER) for place in places}
 
-    def _compare(self, place: Place, files: Versions) -> None:
+    def _compare(self, place: Place, files: Versions, *, is_read: bool) -> None:
         claim = ":".join([VOLUME, *place])
-        if reasons := list(files.differences(is_read=volumes.is_read(self._sandbox, self._layout, place))):
+        if reasons := list(files.differences(is_read=is_read)):
             advice = "back the files up, or give a --journey that reads them"
             self._undecided(claim, f"{', and '.join(reasons)}; if that matters, {advice}")
         elif same := sum(map(files.is_back, files.lasting)):

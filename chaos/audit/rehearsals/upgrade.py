@@ -245,14 +245,20 @@ class Upgrade(Rehearsal):
                 mixed.append(name)
         if not mixed:
             return
-        if hidden := [name for name in mixed if name not in answering]:
-            self._note(
-                f"the replicas of {listed(hidden)} cannot be asked directly, so a balancer may hide a broken one"
-            )
         direct = [name for name in mixed if name in answering]
         _, old_layout = self._old
+        # Nothing stands before a worker, which has no port.
+        hidden = [name for name, old in old_layout.services.items() if old.port and name in {*mixed} - {*direct}]
+
+        def settle() -> StageEnd:
+            end = self._settle(old_layout)
+            if end.doubt or not hidden:
+                return end
+            why = f"the journeys do not work on a replica of {listed(hidden)} by itself"
+            return end._replace(doubt=f"{why}, so a balancer may hide a broken one")
+
         when = f"with both releases of {listed(mixed)}"
-        self._judge("upgrade:side-by-side", when, lambda: self._settle(old_layout), lambda: self._agree(direct))
+        self._judge("upgrade:side-by-side", when, settle, lambda: self._agree(direct))
 
     def _replace_the_rest(self) -> None:
         services = self._sandbox.project.services
@@ -335,7 +341,7 @@ class Upgrade(Rehearsal):
 
     def _judge_data(self, claim: str, reader: str, writes: Sequence[Written]) -> None:
         try:
-            self._require_shown(self._trials, writes)
+            self._require_shown(self._trials, writes, were_done=True)
         except Refuted as error:
             if mounts := list(self._code_that_is_written_to()):
                 why = f"{error}, but each release has its own {listed(mounts)}: keep data apart from the code"

@@ -5,7 +5,7 @@ Any of them may hold a key or a setting, whatever it is called, and whoever moun
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from blackstart._shared.phrases import shortened
@@ -71,11 +71,30 @@ def places_to_compare(sandbox: Sandbox, layout: Layout) -> list[Place]:
     return places
 
 
-def is_read(sandbox: Sandbox, layout: Layout, place: Place) -> bool:
-    """Whether a journey has noticed a planted loss there. Without controls, as in a user's playbook, any may have."""
+def is_read(sandbox: Sandbox, layout: Layout, place: Place, with_data: Collection[Place]) -> bool:
+    """Whether a journey has noticed a planted loss at one of the compared places ``with_data``.
+
+    Without controls, as in a user's playbook, it is known only if the writes can be nowhere else.
+    """
+    if not layout.journeys_data:
+        return len(with_data) == 1 and not _stores(sandbox, layout)
     disks_at = sandbox.storage.disks_at
     read = {disk for noticed in layout.journeys_data for disk in disks_at(*noticed)}
-    return not read or not read.isdisjoint(disks_at(*place))
+    return not read.isdisjoint(disks_at(*place))
+
+
+def stores_in_doubt(sandbox: Sandbox, layout: Layout, with_data: Collection[Place]) -> list[Place]:
+    """Without controls, the stores that a backup could forget unnoticed, since the writes may be elsewhere."""
+    stores = _stores(sandbox, layout)
+    if layout.journeys_data or len(stores) + len(with_data) == 1:
+        return []
+    return stores
+
+
+def _stores(sandbox: Sandbox, layout: Layout) -> list[Place]:
+    """The first volume of each store that has something to lose."""
+    names = [name for name in layout.services if (store := layout.store_of(name)) and store.keeps_data]
+    return [(name, path) for name in names for path in sandbox.storage.disks_of(name)[:1]]
 
 
 def written_data(sandbox: Sandbox, place: Place) -> Files:

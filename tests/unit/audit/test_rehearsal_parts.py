@@ -1,6 +1,7 @@
 """The steps of a backup, the files of volumes, the releases of an upgrade, and the labels of claims."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,6 +14,7 @@ from chaos.audit.judging.observation import Observation
 from chaos.audit.judging.rehearsals import of_checks
 from chaos.audit.planning.series import Experiment
 from chaos.audit.rehearsals import steps, volumes
+from chaos.audit.rehearsals.rehearsal import ends_in_words
 from chaos.audit.rehearsals.upgrade import links_with_old_connections
 from chaos.machines.agent.targetops.volumes import digests
 from chaos.playbook.rehearsals import BackupProcedure, Step
@@ -60,7 +62,26 @@ def test_every_volume_is_compared_once_unless_a_store_has_it(tmp_path):
     places = volumes.places_to_compare(sandbox, LAYOUT)
     assert places == [("client", "/uploads"), ("client", "/key"), ("redis", "/tls"), ("a-job", "/own")]
     layout = replace(LAYOUT, journeys_data={("a-job", "/files")})
-    assert [volumes.is_read(sandbox, layout, place) for place in places] == [True, False, False, False]
+    assert [volumes.is_read(sandbox, layout, place, places) for place in places] == [True, False, False, False]
+    assert volumes.stores_in_doubt(sandbox, layout, places) == []
+
+
+@pytest.mark.parametrize(
+    ("of_db", "with_data", "read", "in_doubt"),
+    [
+        ([], ["/a"], [True], []),
+        ([], ["/a", "/b"], [False, False], []),
+        (["pg:/pg"], [], [], []),
+        (["pg:/pg"], ["/a"], [False], [("db", "/pg")]),
+    ],
+)
+def test_without_controls_journeys_vouch_only_for_the_one_place_with_data(tmp_path, of_db, with_data, read, in_doubt):
+    mounts = {"client": ["a:/a", "b:/b"], "db": of_db, "redis": ["cached:/data"]}
+    services = {name: {"volumes": volumes} for name, volumes in mounts.items()}
+    sandbox = sandbox_with(storage=Storage(Project("shop", tmp_path, normalized({"services": services})), {}, tmp_path))
+    places = [("client", path) for path in with_data]
+    assert [volumes.is_read(sandbox, LAYOUT, place, places) for place in places] == read
+    assert volumes.stores_in_doubt(sandbox, LAYOUT, places) == in_doubt
 
 
 def test_the_last_byte_of_the_last_file_counts(tmp_path):
@@ -125,10 +146,10 @@ def test_two_builds_differ_only_by_their_layers_and_settings():
     assert [content_of(other) == content_of(build(1)) for other in others] == [True, False, False]
 
 
-def blocking_labels(name, results, writes="unknown"):
+def blocking_labels(name, results, writes="unknown", layout=LAYOUT):
     checks = [CheckResult(name=f"{name}:{claim}", result=result, why="why") for claim, result in results.items()]
     seen = Observation(rehearsed=checks, journey=CheckResult(name="journey", result=writes, why="why"))
-    examination = of_checks(Experiment(name), seen, LAYOUT)
+    examination = of_checks(Experiment(name), seen, layout)
     return [finding.id for finding in examination.findings] + [gap.id for gap in examination.gaps if gap.blocks]
 
 
@@ -150,6 +171,24 @@ def test_one_cause_has_one_blocking_label(name, results, label):
 def test_a_claim_that_does_not_follow_from_the_failed_one_keeps_its_label():
     labels = blocking_labels("restore", {"disaster": "unknown", "in-time": "failed"})
     assert labels == ["restore:in-time", "untested:restore:disaster", "untested:restore:writes"]
+
+
+@pytest.mark.parametrize("name", ["restore", "upgrade"])
+def test_a_journey_that_takes_no_part_is_a_gap(name):
+    creates = "write: {post: /a, text: '{value}'}\nread: {get: '/a/{value}'}\n"
+    updates = "write: {put: /b, text: '{value}'}\nread: {get: /b}\nupdates: true\n"
+    layout = replace(LAYOUT, traffic=replace(LAYOUT.traffic, journeys={"a.yaml": creates, "b.yaml": updates}))
+    assert blocking_labels(name, {}, "ok", layout) == [f"untested:{name}:b.yaml"]
+
+
+@pytest.mark.parametrize(
+    ("were_done", "absent"),
+    [(False, "1 write was lost and 2 writes were never finished"), (True, "3 writes were lost")],
+)
+def test_the_ends_of_a_stages_own_writes_are_not_added_up(were_done, absent):
+    writes = [Mock(value=value, terms=Mock(within_s=within_s)) for value, within_s in enumerate([0, 5, 5, 0])]
+    words = ends_in_words(writes, dict(enumerate([False, False, False, None])), were_done=were_done)
+    assert words == f"{absent}, and 1 write cannot be read"
 
 
 def test_a_rehearsal_that_could_not_be_played_proves_nothing():

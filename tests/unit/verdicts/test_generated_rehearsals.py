@@ -8,6 +8,7 @@ import pytest
 
 from blackstart.errors import InputError
 from chaos.audit.copy.project import Project, normalized
+from chaos.audit.load.journeys import Trials
 from chaos.playbook.rehearsals import BackupProcedure
 from reports.rundir.clock import boot_s
 from tests.helpers.applications.deployment import Deployment, with_flaw
@@ -120,6 +121,12 @@ def test_files_that_answer_500_after_a_restore_come_with_the_log_line():
 def test_the_first_command_of_a_pipeline_is_named_when_it_fails():
     (finding,) = audit(with_flaw(RESTORE, "backup-dumps-nothing")).findings
     assert "cannot find /data/wrong" in finding.detail
+
+
+def test_a_pipeline_that_fails_on_data_which_no_journey_writes_is_a_gap():
+    failing = {"service": "db", "run": "cp -r /data/invoices /backup/invoices | true"}
+    gap = only_gap_of(audit(RESTORE, source=with_backup(lambda steps: steps | {"backup": [*steps["backup"], failing]})))
+    assert (gap.id, "cannot find /data/invoices" in gap.why) == ("untested:restore:backup", True)
 
 
 @pytest.mark.parametrize(("part", "label"), [("backup", "restore:backup"), ("restore", "restore:steps")])
@@ -355,6 +362,11 @@ def test_a_service_that_the_release_adds_starts_before_the_first_new_replica():
 def test_both_releases_meet_also_if_the_new_one_has_fewer_replicas():
     kind = with_services(lambda services, release: services["web"].update(deploy={"replicas": 4 - release}))
     assert "upgrade:side-by-side" in findings_of(audit(kind(only="upgrade", flaw="old-release-cannot-read-new-rows")))
+
+
+def test_replicas_that_cannot_be_asked_directly_are_not_known_to_work_side_by_side(monkeypatch):
+    monkeypatch.setattr(Trials, "all_work", lambda _: False)
+    assert only_gap_of(audit(replace(UPGRADE, replicas=2))).id == "untested:upgrade:side-by-side"
 
 
 class IgnoresItsStop(Web):

@@ -14,6 +14,7 @@ from reports.drill import marks
 from reports.drill.player_steps import PlayerStep, steps_in
 from reports.drill.repair import repairs_among, suspects_among
 from reports.drill.timeline import MeasuredRows, Row, clock_of, row_of_entry
+from reports.harm.work import is_work
 from reports.rundir import Event, FaultRecord, Plan, Verdict
 from reports.rundir.entries import Entry
 from reports.rundir.verdict import Incident
@@ -91,7 +92,11 @@ class Account:
         if incident.harm_s is None:
             return
         began = max(incident.zero_wall + incident.harm_s, self._injection["wall"])  # its time is rounded
-        yield Row(began, "harm", "Harm", "The first request that failed or was slow was sent.")
+        what = "The first request that failed or was slow was sent."
+        began_s = {impact.route: impact.began_s for impact in incident.routes if impact.began_s is not None}
+        if began_s and is_work(min(began_s, key=began_s.__getitem__)):
+            what = "The first work was overdue."
+        yield Row(began, "harm", "Harm", what)
         if incident.mitigated_s is not None:
             yield Row(began + incident.mitigated_s, "end", MITIGATED, "From now on, the load was healthy again.")
 

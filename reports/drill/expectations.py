@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Final
 
-from blackstart._shared.phrases import seconds, span
+from blackstart._shared.phrases import listed, seconds, span
 from reports.alerts.timeline import Watched
 from reports.drill.steps import ALERT, CAUSE, MITIGATED, STEPS, ResponseStep, awaited, respite
 from reports.rundir import Expectation
 from reports.rundir.verdict import Incident
 
 PREFIX: Final = "response."
+DATA: Final = f"{PREFIX}data"
 HARMLESS: Final = "the fault never hurt the load, so there was nothing to mitigate; choose a target that the load uses"
 NEEDLESS: Final = "the harm ended before anybody took a step: only the deployment hurt, and not what it changed"
 
@@ -22,6 +23,12 @@ def grade(limits: Mapping[str, float], incident: Incident | None, watched: Watch
     for step in STEPS:
         if step.key in limits and step != MITIGATED:
             yield _graded(step, limits[step.key], incident, watched)
+    if incident is not None and incident.removed_volumes and not incident.lost_writes:
+        removal = f"the players removed a volume of {listed(incident.removed_volumes)}"
+        why = f"{removal}, and no write of the load shows what was lost with it; give a journey whose data is there"
+        yield Expectation(
+            name=DATA, expected="the repair loses no data", measured="not known", result="unknown", why=why
+        )
 
 
 def _graded(

@@ -15,6 +15,7 @@ from reports.drill import marks
 from reports.drill.player_steps import steps_in
 from reports.drill.repair import has_ended_by_itself
 from reports.harm.history import route_of
+from reports.harm.work import is_work
 from reports.lost_writes import known_lost, late_in, unfinished_in
 from reports.rundir import Event, Operation, Verdict
 from reports.rundir.entries import Entry
@@ -69,6 +70,7 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
         unfinished_writes=unfinished_in(draft.checks),
         lost_writes=known_lost(draft.checks),
         lost_by_repair_s=_lost_by_repair_s(draft),
+        removed_volumes=sorted({step.service for step in steps_in(sources.events) if step.kind == "volume-removed"}),
     )
     harm = sources.step("harm")
     if harm is None:
@@ -113,15 +115,17 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
     mitigated_s = None if mitigation is None else round(max([*times_s, harm_s]) - harm_s, 3)
     # Exactly until the last one that suffered, or a total outage would seem to have spared some requests.
     last_s = until_s if mitigated_s is None else harm_s + mitigated_s + ROUNDING_S
-    tally = meter.tally(first_s, last_s)
+    routes = meter.by_route(first_s, last_s)
+    # Overdue work is no request. The journeys' check says which end each of those writes has had.
+    requested = [impact for impact in routes if not is_work(impact.route)]
     measured = replace(
         incident,
         harm_s=round(harm_s, 3),
         mitigated_s=mitigated_s,
-        sent=tally.requests,
-        failed=tally.failed,
-        slow=tally.slow,
-        routes=meter.by_route(first_s, last_s),
+        sent=sum(impact.sent for impact in requested),
+        failed=sum(impact.failed for impact in requested),
+        slow=sum(impact.slow for impact in requested),
+        routes=routes,
         unsent=sum(count for second, count in sources.skipped.items() if harm_s - 1 <= second < until_s),
     )
     return measured, harm_s

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from blackstart._shared.phrases import counted, listed, sentence, shortened, span, whole_percent
 from reports.drill.account import Account
 from reports.drill.player_steps import PlayerStep
-from reports.drill.steps import held_up
+from reports.drill.steps import held_up, losses
 from reports.harm.work import is_work
 from reports.rundir.verdict import RouteImpact
 
@@ -20,6 +20,8 @@ def sentences(account: Account) -> list[str]:
         return ["This drill did not take place.", cause, "It says nothing about the team."]
     if account.incident.harm_s is None and (work := held_up(account.incident)):
         return [sentence(work), f"The fault was {name}.", f"No request was hurt{_data(account)}."]
+    if account.incident.harm_s is None and account.incident.lost_writes:
+        return [sentence(losses(account.incident)), f"The fault was {name}.", "No request was hurt."]
     if account.incident.harm_s is None:
         return ["No customer was affected.", f"The fault, {name}, hurt no request.", "There was nothing to repair."]
     outcome = f"{ending(account).removesuffix('.')}{_data(account)}."
@@ -49,9 +51,9 @@ def _customers(account: Account) -> str:
 
 
 def _fate(impact: RouteImpact) -> str:
+    if is_work(impact.route):  # a share would add the late writes to those that were never finished, or lost
+        return "was overdue"
     verb, count = ("failed", impact.failed) if impact.failed >= impact.slow else ("took too long", impact.slow)
-    if is_work(impact.route):
-        verb = "took too long"
     if count == impact.sent:
         return f"{verb} every time"
     if count >= 0.9 * impact.sent:
@@ -90,4 +92,4 @@ def _data(account: Account) -> str:
     if not lost:
         return ", and no acknowledged write was lost"
     writes = counted(lost, "acknowledged write")
-    return f"; the repair lost {writes}" if account.losing_steps() else f"; the incident cost {writes}"
+    return f"; the repair lost {writes}" if account.losing_steps() else f"; the incident lost {writes}"

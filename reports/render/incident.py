@@ -64,6 +64,8 @@ def tiles(run: ReportedRun) -> Iterator[Tile]:
         yield Tile(
             "Acknowledged writes lost", f"{incident.lost_writes:,}", "", "bad" if incident.lost_writes else "good"
         )
+    if incident.late_writes:
+        yield Tile("Writes late", f"{incident.late_writes:,}", "")
     if incident.unfinished_writes:
         yield Tile("Writes never finished", f"{incident.unfinished_writes:,}", "", "bad")
 

@@ -13,6 +13,7 @@ from reports.drill.account import Account
 from reports.drill.player_steps import UNSEEN, PlayerStep
 from reports.drill.steps import GRADE_WORDS, STEPS, losses
 from reports.drill.timeline import clock_of, zone_at
+from reports.harm.work import is_work
 from reports.render.markdown import as_text, bullets, code_block, table
 from reports.rundir.verdict import RouteImpact
 
@@ -72,10 +73,13 @@ def _impact(account: Account) -> list[str]:
 
 def _impact_row(account: Account, impact: RouteImpact) -> tuple[str, ...]:
     failed = "all" if impact.failed == impact.sent else f"{impact.failed:,}"
+    counts = (f"{impact.sent:,}", failed, f"{impact.slow:,}")
+    if is_work(impact.route):  # its writes are counted below the table, each end by itself
+        counts = ("–", "–", "–")
     period = ("–", "–")
     if impact.began_s is not None and impact.ended_s is not None:
         period = (account.clock_at(impact.began_s), account.clock_at(impact.ended_s))
-    return account.activity_of(impact.route), f"{impact.sent:,}", failed, f"{impact.slow:,}", *period
+    return account.activity_of(impact.route), *counts, *period
 
 
 def _response(account: Account) -> list[str]:

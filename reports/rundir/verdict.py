@@ -391,6 +391,8 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     lost_writes: int | None = None
     lost_by_repair_s: tuple[float, float] | None = None
     """If the players have lost them: when all were last known to be there, and when the next that was kept came."""
+    removed_volumes: list[str] = []
+    """The services of which the players have removed one."""
     harmed_routes: list[str] = []
     """Those that had not recovered when the incident ended."""
     unknown_routes: list[str] = []

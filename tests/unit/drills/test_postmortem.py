@@ -86,6 +86,25 @@ def test_it_has_what_was_written_and_follows_later_entries(tmp_path):
     assert "<img" not in run.report.read_text()
 
 
+def test_a_removed_volume_that_no_write_of_the_load_was_on_does_not_pass(tmp_path):
+    verdict, _ = play(tmp_path, outage(0, 30), actions=[(30, does("volume-removed", "db"))])
+    assert (verdict.verdict, [claim.id for claim in verdict.claims if claim.blocks]) == ("invalid", ["response.data"])
+
+
+def test_lost_writes_affect_customers_also_if_no_request_was_hurt(tmp_path):
+    verdict, run = play(tmp_path, outage(0, 0))
+    verdict = replace(verdict, incident=replace(verdict.incident, lost_writes=7))
+    assert postmortem(account_with(run, verdict)).split("\n\n")[1].startswith("7 acknowledged writes were lost.")
+
+
+def test_overdue_work_is_neither_a_failed_request_nor_counted_beside_its_ends(tmp_path):
+    verdict, run = play(tmp_path, {"work of POST /orders": outage(3, 33), "GET /": outage(0, 0)})
+    assert (verdict.incident.sent, verdict.incident.failed) == (pytest.approx(150, abs=1), 0)
+    draft = run.postmortem.read_text()
+    assert "work of POST /orders was overdue, while" in draft
+    assert "| work of POST /orders | – | – | – |" in draft
+
+
 def account_with(run, verdict, **of_the_fault):
     plan = run.read_plan()
     planned = replace(plan.faults[0], kind="command", options={"run": ["sh", "-c", "rm a_b *\n```\n<img>"]})

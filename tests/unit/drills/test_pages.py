@@ -108,6 +108,15 @@ def test_only_the_facilitator_sees_which_routes_are_awaited(pages):
     assert ["no recovery of GET /cart" in page.everything() for page in pages] == [False, True]
 
 
+def test_only_the_facilitator_sees_what_remains_of_the_fault(run, pages):
+    events = [{"event": "awaited", "harmed": [], "unknown": []}, {"event": "remains", "what": "a disk is full"}]
+    with run.events.open("a") as file:
+        file.writelines(json.dumps({"t": 30, **event}) + "\n" for event in events)
+    players, facilitator = pages
+    wait_until(lambda: "the load is healthy, but a disk is full" in facilitator.everything())
+    assert "a disk is full" not in players.everything()
+
+
 def test_the_usual_dashboard_keeps_the_secret_and_only_reads(run):
     with served(ShownRun(run.path.parent)) as url:
         page = Page(f"{url}?token={TOKEN}", 0)

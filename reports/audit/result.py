@@ -44,7 +44,7 @@ KINDS = {
 """The kinds of finding, worst first."""
 _CLAUSES = {
     "loss": "{} loses writes",
-    "unfinished": "{} drops the job that it holds when it ends",
+    "unfinished": "{} drops the job that it holds when it dies",
     "corrupt": "a database of {} is damaged",
     "ephemeral": "'down' and 'up' lose the data of {}",
     "duplicate": "writes are duplicated around a fault of {}",
@@ -60,11 +60,14 @@ _CLAUSES = {
 """A finding in the first sentence, with the service that its id names."""
 WITHOUT_FAULT = "without-fault"
 """In the place of a service, in the id of a finding that needs no fault."""
-_CAUSES_OF_LOSS = {
-    "disk-full": "writes are confirmed and lost while the disk of {} is full",
-    "unreachable": "writes are confirmed and lost while {} does not answer",
+_CAUSES = {
+    ("loss", "disk-full"): "writes are confirmed and lost while the disk of {} is full",
+    ("loss", "unreachable"): "writes are confirmed and lost while {} does not answer",
+    ("unfinished", "stop"): "{} drops the job that it holds when it is stopped",
+    ("unfinished", "after"): "{} drops jobs that fail without {}",
+    ("duplicate", "after"): "{} does jobs twice when calls to {} fail",
 }
-"""By the last part of an id such as ``loss:db:disk-full``."""
+"""By the first and the third part of an id such as ``loss:db:disk-full``."""
 _WITHOUT_FAULT = {
     "loss": "writes are lost",
     "duplicate": "writes are duplicated",
@@ -269,10 +272,8 @@ class Finding(msgspec.Struct, kw_only=True):
             return f"{_WITHOUT_FAULT[self.kind]} without any fault"
         if self.id == "recovery:recreate":
             return "routes do not recover after 'down' and 'up'"
-        if self.kind == "loss" and cause:
-            return _CAUSES_OF_LOSS[cause[0]].format(service)
-        if self.kind == "unfinished" and cause:
-            return f"{service} drops jobs that fail without {cause[-1]}"
+        if cause and (clause := _CAUSES.get((self.kind, cause[0]))):
+            return clause.format(service, cause[-1])
         return _CLAUSES[self.kind].format("all services" if service == "all" else service)
 
 

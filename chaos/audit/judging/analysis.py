@@ -23,6 +23,7 @@ from loadgen.urls import routes_of
 from reports.audit.result import WITHOUT_FAULT, Cell, Untested
 from reports.checkers.application_writes import DISAGREEING, DOUBTS
 from reports.harm.baseline import Baselines, between
+from reports.harm.work import is_work
 
 AMPLIFIED = 2.0
 IDLE_RATE = 2.0
@@ -372,7 +373,8 @@ class Analysis:
         counting: defaultdict[Waiting, list[str]] = defaultdict(list)
         excused: defaultdict[Ruling, list[str]] = defaultdict(list)
         for route_name, route in self._routes.items():
-            if (waiting := route.waiting()) is Waiting.ENDED:
+            # Work has no request of its own that could wait. Its reads have their route.
+            if is_work(route_name) or (waiting := route.waiting()) is Waiting.ENDED:
                 continue
             ruling = excuses.ruling_on_waiting(waiting, can_hang=self._can_hang(route_name))
             if ruling.effect is Effect.COUNTS:

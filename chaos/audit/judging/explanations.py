@@ -112,7 +112,9 @@ def remedy_for(case: Case, layout: Layout) -> str:
     if case.kind == "down":
         return _for_down(case)
     if case.kind == "unfinished":
-        return AFTER_THE_WORK if case.experiment.service == case.service else RETRY_JOBS
+        return _for_unfinished(case)
+    if case.kind == "duplicate" and case.service in layout.workers:
+        return IDEMPOTENT_JOBS
     if case.kind in ("loss", "ephemeral"):
         remedy = _for_loss(case, layout) if case.kind == "loss" else _for_ephemeral(case, layout)
         store = layout.store_of(case.service)
@@ -128,6 +130,10 @@ def remedy_for(case: Case, layout: Layout) -> str:
 
 
 AFTER_THE_WORK = "Acknowledge a job only after it is done, and let the queue hand out again what is not acknowledged."
+FINISH_AT_THE_STOP = (
+    "At its stop signal, let the worker finish its jobs within its stop_grace_period, or put them back into the queue."
+)
+IDEMPOTENT_JOBS = "A queue may hand out a job twice. Give what the job stores a unique key, such as the job's id."
 RETRY_JOBS = f"Try a job again when it fails, with growing pauses. {AFTER_THE_WORK}"
 REMEDIES = {
     "corrupt": "Keep SQLite's journal on (journal_mode=WAL or DELETE), and do not set synchronous=OFF.",
@@ -254,6 +260,12 @@ def _for_down(case: Case) -> str:
     if cause is Cause.NOT_RUNNING and not case.has_restart_policy:
         return f"Give {case.service} 'restart: unless-stopped', or let it wait for what it needs."
     return ""
+
+
+def _for_unfinished(case: Case) -> str:
+    if case.experiment.service != case.service:
+        return RETRY_JOBS
+    return FINISH_AT_THE_STOP if case.experiment.fault == "restart" else AFTER_THE_WORK
 
 
 def _for_loss(case: Case, layout: Layout) -> str:

@@ -186,7 +186,7 @@ def add_unclean_stops(result: Audit, services: Sequence[str]) -> None:
     for finding in result.findings:
         service = finding.id.split(":")[1]
         is_by_a_stop = any(name.startswith(("recreate", "restart")) for name in finding.experiments)
-        if finding.kind == "loss" and is_by_a_stop and service in services:
+        if finding.kind in ("loss", "unfinished") and is_by_a_stop and service in services:
             finding.what += f" {service} does not end at its stop signal, so Docker kills it."
             finding.remedy = f"{finding.remedy} Handle the stop signal.".lstrip()
 

@@ -142,6 +142,8 @@ class Observation:
     """Such a copy has the data of discovery, and with them perhaps what that has used up of a quota."""
     injected_s: float = 0.0
     """When the injection began, since a fault may do harm before it is wholly in place."""
+    struck_s: float = 0.0
+    """When the fault was wholly in place. One that only prepares it, such as a slow disk, does not count."""
     healing_s: float = 0.0
     ended_s: float = 0.0
     requests: dict[str, list[Request]] = field(default_factory=dict)

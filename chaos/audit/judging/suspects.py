@@ -68,7 +68,7 @@ def journey_suspects(experiment: Experiment, layout: Layout, seen: Observation) 
     fates_by_id: defaultdict[str, list[str]] = defaultdict(list)
     for fate in KIND_OF_FATE:
         if findings := [finding for finding in check.findings if finding["fate"] == fate]:
-            fates_by_id[_id_of(findings, experiment, layout, seen.injected_s)].append(fate)
+            fates_by_id[_id_of(findings, experiment, layout, seen)].append(fate)
     for suspect, fates in fates_by_id.items():
         when = "Beginning without any fault" if suspect.endswith(f":{WITHOUT_FAULT}") else f"When {experiment.title}"
         requests = sorted({finding["request"] for finding in check.findings if finding["fate"] in fates})
@@ -76,20 +76,23 @@ def journey_suspects(experiment: Experiment, layout: Layout, seen: Observation) 
         yield Suspect(suspect, f"{what} In all, {check.looked_at:,} were acknowledged in that run.", tuple(requests))
 
 
-def _id_of(findings: Sequence[Finding], experiment: Experiment, layout: Layout, injected_s: float) -> str:
+def _id_of(findings: Sequence[Finding], experiment: Experiment, layout: Layout, seen: Observation) -> str:
     """That of the writes with one fate."""
     fate = findings[0]["fate"]
     kind = KIND_OF_FATE[fate]
     if any(finding["fault"] is None for finding in findings):
         return f"{kind}:{WITHOUT_FAULT}"
     if fate == NEVER_FINISHED and experiment.service in layout.workers:
-        return f"unfinished:{experiment.service}"
-    if fate == NEVER_FINISHED and (worker := _dropping_worker(findings, experiment, layout, injected_s)):
+        # Another flaw than to lose a job in a crash, and one that every deployment meets.
+        return f"unfinished:{experiment.service}" + (":stop" if experiment.fault == "restart" else "")
+    if fate == DUPLICATED and experiment.caller in layout.workers:
+        return f"duplicate:{experiment.caller}:after:{experiment.service}"
+    if fate == NEVER_FINISHED and (worker := _dropping_worker(findings, experiment, layout, seen.struck_s)):
         return f"unfinished:{worker}:after:{experiment.service}"
     return loss_id(experiment) if kind == "loss" else f"{kind}:{experiment.service or 'all'}"
 
 
-def _dropping_worker(findings: Sequence[Finding], experiment: Experiment, layout: Layout, injected_s: float) -> str:
+def _dropping_worker(findings: Sequence[Finding], experiment: Experiment, layout: Layout, struck_s: float) -> str:
     """The worker whose jobs have failed for want of the struck service; empty if that may have lost them itself."""
     struck = experiment.service
     if experiment.caller:
@@ -98,7 +101,7 @@ def _dropping_worker(findings: Sequence[Finding], experiment: Experiment, layout
         return ""
     callers = sorted(caller for caller, name in layout.write_links if name == struck and caller in layout.workers)
     # What was confirmed while a store was down, that store never had.
-    came_later = any(finding["invoked_s"] >= injected_s for finding in findings)
+    came_later = any(finding["invoked_s"] >= struck_s for finding in findings)
     return callers[0] if callers and (came_later or experiment.fault in UNREACHABLE) else ""
 
 

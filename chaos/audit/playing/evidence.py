@@ -52,6 +52,8 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.was_idle = any(fault.was_idle for fault in verdict.faults)
     events = evidence.events
     seen.injected_s, seen.healing_s = times_of_faults(events)
+    of_the_fault = [event for event in events if event.get("name") not in (SLOWING, STALL)]
+    seen.struck_s = min(_times(of_the_fault, event="fault", state="injected"), default=seen.injected_s)
     seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))
     seen.host = Host.of(evidence.host, seen.healing_s, seen.ended_s)
     checks = {check.name: check for check in verdict.checks}

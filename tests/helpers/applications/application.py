@@ -182,13 +182,18 @@ class Application:
         return self._save(fields["note"]) if cart in self._filled_carts else self._page(422, {}, "")
 
     def _job(self, key):
-        is_waiting = any(key == waiting for _, _, waiting in self._jobs)
-        return self._page(200, {"state": "running"} if is_waiting else {"state": "done", "orderId": key}, "")
+        return self._page(200, {"state": "running"} if self._is_waiting(key) else {"state": "done", "orderId": key}, "")
+
+    def _is_waiting(self, key):
+        return any(key == waiting for _, _, waiting in self._jobs)
+
+    def _defer(self, note, key):
+        self._jobs.append((self._now() + JOB_S, note, key))
 
     def _save(self, note):
         if self.traits.background:
             key = self._own_id()
-            self._jobs.append((self._now() + JOB_S, note, key))
+            self._defer(note, key)
         else:
             key = self._insert(note, None)
         if self.traits.cache == "writing":
@@ -223,9 +228,12 @@ class Application:
             self.cache[key] = note
         return self._page(200, {"id": key, "note": note}, f"<h1>{note}</h1>")
 
+    def _rows(self):
+        return self.store.all()
+
     def _list(self, query):
         wanted, page = query.get("q", ""), int(query.get("page", 1))
-        rows = [(key, note) for key, note in reversed(self.store.all()) if wanted in note]
+        rows = [(key, note) for key, note in reversed(self._rows()) if wanted in note]
         has_more = self.traits.listing == "pages" and len(rows) > page * PAGE
         if self.traits.listing != "all":
             rows = rows[(page - 1) * PAGE : page * PAGE]

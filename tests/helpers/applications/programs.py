@@ -179,7 +179,7 @@ class Web(ShopProgram):
         if self.deployment.has_settings and container.read("/settings/site") is None:
             container.write("/settings/site", f"site{next(self.engine.numbers)}")
         SERVING.set(self)
-        while self.deployment.traits.background:
+        while self.deployment.traits.background and not self.deployment.queue:
             self.sleep(0.2)
             with suppress(StoreDown):
                 self.shop.application.work()
@@ -288,10 +288,14 @@ class Web(ShopProgram):
         return work(database)
 
     def save(self, note, key):
+        row = self.row_for(note)
+        return self.ask(lambda database: database.insert(row, key))
+
+    def row_for(self, note):
+        """Its upload is saved first."""
         if self.deployment.uploads:
             self._save_upload(note)
-        row = f"{note};{self.container.read('/config/key') or ''};{self.release}"
-        return self.ask(lambda database: database.insert(row, key))
+        return f"{note};{self.container.read('/config/key') or ''};{self.release}"
 
     def _save_upload(self, note):
         disk, _ = self.container.place_of("/uploads")

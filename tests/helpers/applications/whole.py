@@ -27,6 +27,7 @@ from chaos.engine.system import RunOptions
 from reports.audit.result import Audit
 from tests.helpers.applications.deployment import PORT
 from tests.helpers.applications.programs import Shop, page_paths
+from tests.helpers.applications.queues import QUEUEING
 from tests.helpers.applications.world import HOST, SOURCE, VARIABLES, journey_for
 from tests.helpers.memory.engine import Engine
 from tests.helpers.memory.sandbox import MemorySandbox
@@ -36,6 +37,7 @@ LEFT_BROKEN = {
     "players-repair-only-reads": {"writes"},
     "players-leave-one-route-slow": {"speed"},
     "players-leave-some-errors": {"some"},
+    "players-leave-the-worker-hung": {"jobs"},
 }
 REPAIR_S = 20.0
 DEADLINE_S = 180
@@ -50,12 +52,13 @@ class Copies:
     allowed = ()
     sandbox = MemorySandbox
 
-    def __init__(self, deployment, directory, seed, say=lambda text: None, shop=Shop):
+    def __init__(self, deployment, directory, seed, say=lambda text: None, shop=None):
         self.deployment, self.directory = deployment, directory
         self.project = deployment.project(directory)
         self.rehearsals = Rehearsals(deployment.backup(), "HEAD", has_surge=True)
         self.shops = []
-        self._seed, self._say, self._shop = seed, say, shop
+        self._seed, self._say = seed, say
+        self._shop = shop or (QUEUEING if deployment.queue else Shop)
         (directory / "config").mkdir()
         (directory / "config/key").write_text("the-key")
         journey = journey_for(deployment.traits, WITHIN)
@@ -128,6 +131,7 @@ def game_day(deployment, playbook, seed=0, on_event=lambda event, shop: None, **
         load["urls"] = [HOST + path for path in page_paths(deployment)]
         nodes = {"web": {"health": {"tcp": PORT}}, "db": {"data": "/data"}}
         nodes |= {"worker": {}} if deployment.has_worker else {}
+        nodes |= {name: {} for name in deployment.queue_workers()}
         files = {"targets": {"compose": "${BLACKSTART_PROJECT}", "nodes": nodes, "load": load}, "playbook": playbook}
         for name, document in files.items():
             (source.directory / f"{name}.yaml").write_text(yaml.safe_dump(document))
@@ -151,7 +155,7 @@ def in_place(deployment, seed=0, **options):
 
 def drill(deployment, seed=0):
     """The verdict of a drill whose players repair what their flaw lets them, some time after the harm."""
-    commands = {"run": ["break", "reads", "writes"], "confirm": ["true"], "undo": ["mend"]}
+    commands = {"run": ["break", "reads", "writes", "jobs"], "confirm": ["true"], "undo": ["mend"]}
     fault = {"action": "command", "targets": "db", "until": "mitigated", "for": f"{DEADLINE_S}s", "with": commands}
     playbook = {
         "title": "A bad migration",
@@ -164,6 +168,9 @@ def drill(deployment, seed=0):
     def repair(shop):
         timekeeping.sleep(REPAIR_S)
         shop.broken = LEFT_BROKEN.get(deployment.flaw, set())
+        if deployment.flaw == "players-leave-the-worker-dead":
+            for container in shop.engine.of("worker"):
+                container.stop()
 
     def on_event(event, shop):
         if event["event"] == "incident" and event["state"] == "harm":

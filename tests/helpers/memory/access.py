@@ -259,8 +259,10 @@ def _command(machine, spec):
         machine.container(node).program.command(*spec.options["undo"])
 
 
-def _nothing(machine, spec):
+def _slow_disk(machine, spec):
+    machine.engine.has_slow_disks = True
     yield
+    machine.engine.has_slow_disks = False
 
 
 FAULTS = {
@@ -268,7 +270,7 @@ FAULTS = {
     "restart": _restart,
     "power-off": _power_off,
     "disk-full": _disk_full,
-    "slow-disk": _nothing,  # no program here syncs sooner than a request is answered
+    "slow-disk": _slow_disk,
     "pause": _pause,
     "command": _command,
     "partition": _on_links("cut_links"),

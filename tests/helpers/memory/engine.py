@@ -76,6 +76,9 @@ class Program:
     def handle(self, method, url, headers, body):
         """Returns the status, the headers and the text of the response."""
 
+    def stopping(self):
+        """It has got its stop signal."""
+
     def check_takes_too_long(self):
         return False
 
@@ -149,6 +152,8 @@ class Container:
     def stop(self):
         """Returns whether it had to be killed."""
         is_killed = self.program is not None and not self.program.heeds_its_stop
+        if self.program is not None and not is_killed:
+            self.program.stopping()
         self.end(137 if is_killed else 0)
         return is_killed
 
@@ -199,6 +204,7 @@ class Engine:
         """How long an injection goes on after its fault has begun to do harm."""
         self.revert_s = 0.0
         """How long it takes to undo a fault."""
+        self.has_slow_disks = False
         self.is_busy = False
         """Whether other work takes most of the host's processors."""
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.helpers.applications import application
 from tests.helpers.applications.canary import under_a_canary
-from tests.helpers.applications.deployment import DRILL, FLAWS, Deployment, draw, sound_twin, with_flaw
+from tests.helpers.applications.deployment import DRILL, FLAWS, QUEUE, Deployment, draw, sound_twin, with_flaw
 from tests.helpers.applications.programs import Shop, Web, Worker
 from tests.helpers.applications.whole import audit, drill, in_place
 from tests.helpers.applications.world import World
@@ -17,10 +17,17 @@ from tests.helpers.in_process.verdicts import RANK
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 RESERVATIONS = {"loses": "cache", "drops": "cache", "doubles": "duplicates"}
 """By flaw, what a pass must say that it could not see."""
+TRUE_GAPS = ["untested:writes:queue", "untested:crash:mailer"]
+"""No client counts what the queue loses, and no journey awaits the mailer's work."""
 BATCH = 25
 FURTHER = [pytest.param(first, marks=[pytest.mark.slow, pytest.mark.repeat]) for first in range(100, 2000, BATCH)]
 FIRST_SEEDS = [0, *(pytest.param(first, marks=pytest.mark.slow) for first in range(BATCH, 100, BATCH)), *FURTHER]
 AUDITED = [name for name, flaw in FLAWS.items() if flaw.only != DRILL]
+DRILLED = [
+    pytest.param(name, marks=[pytest.mark.slow] * (flaw.needs == QUEUE))
+    for name, flaw in FLAWS.items()
+    if flaw.only == DRILL
+]
 
 
 def labels_of(result):
@@ -33,7 +40,7 @@ def verdict_on(seed):
         played = drill(deployment, seed)
         verdict, why = played.verdict, played.why
     else:
-        result = audit(deployment, seed)
+        result = audit(deployment, seed, TRUE_GAPS)
         verdict, why = result.verdict, result.headline
     assert verdict != ("passed" if deployment.flaw else "failed"), f"seed {seed}, {deployment}: {why}"
     return "flawed" if deployment.flaw else "sound", verdict
@@ -46,12 +53,13 @@ def test_no_audit_or_drill_has_a_wrong_verdict_and_few_sound_applications_have_a
     assert verdicts["sound", "invalid"] + verdicts["sound", "aborted"] <= 2, verdicts
 
 
-@pytest.mark.parametrize("flaw", AUDITED)
+@pytest.mark.parametrize("flaw", [name for name in AUDITED if FLAWS[name].needs != QUEUE])
 def test_each_flaw_gets_its_own_label(flaw):
+    """Those of a queue's worker get theirs in ``test_queues.py``."""
     assert FLAWS[flaw].label in labels_of(audit(with_flaw(Deployment(), flaw)))
 
 
-@pytest.mark.parametrize("flaw", ["", *(name for name in FLAWS if name not in AUDITED)])
+@pytest.mark.parametrize("flaw", ["", *DRILLED])
 def test_a_drill_is_mitigated_only_when_every_route_that_worked_works_again(flaw):
     played = drill(with_flaw(Deployment(broken_pages=2), flaw))
     failed = [expectation.name for expectation in played.expect if expectation.result == "failed"]

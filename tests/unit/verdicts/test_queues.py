@@ -1,14 +1,19 @@
 """Audits and drills of a shop whose worker finishes what it has confirmed."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from blackstart._shared import timekeeping
+from chaos.audit.judging.explanations import AFTER_THE_WORK, FINISH_AT_THE_STOP, IDEMPOTENT_JOBS, RETRY_JOBS
 from chaos.audit.planning import playbooks
+from tests.helpers.applications.deployment import FLAWS, with_flaw
+from tests.helpers.applications.programs import Database
 from tests.helpers.applications.queues import QUEUEING, WithQueue
 from tests.helpers.applications.whole import audit, game_day
 
+pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 HASTY = WithQueue()
 WORK = "work of POST /orders"
 
@@ -18,12 +23,42 @@ def outcome_of(deployment, only):
     return {finding.id: finding for finding in result.findings}, [gap.id for gap in result.gaps()]
 
 
-@pytest.mark.parametrize("fault", ["crash", "restart"])
-def test_a_worker_is_struck_while_it_holds_a_job(fault):
-    findings, _ = outcome_of(HASTY, f"{fault}:worker")
-    assert list(findings) == ["unfinished:worker"]
-    assert findings["unfinished:worker"].remedy.startswith("Acknowledge a job only after it is done")
-    assert outcome_of(HASTY.careful(), f"{fault}:worker") == ({}, [])
+def flawed(flaw, **traits):
+    return replace(with_flaw(HASTY.careful(), flaw), **traits)
+
+
+@pytest.mark.parametrize(
+    ("flaw", "remedy"),
+    [
+        ("job-dies-in-a-crash", AFTER_THE_WORK),
+        ("job-dies-at-a-stop", FINISH_AT_THE_STOP),
+        ("job-is-not-idempotent", IDEMPOTENT_JOBS),
+        ("job-is-never-tried-again", RETRY_JOBS),
+    ],
+    ids=lambda text: text[:24],
+)
+def test_a_flaw_of_a_worker_is_one_finding_with_its_own_remedy(flaw, remedy):
+    findings, _ = outcome_of(flawed(flaw), FLAWS[flaw].only)
+    assert {label: finding.remedy for label, finding in findings.items()} == {FLAWS[flaw].label: remedy}
+
+
+@pytest.mark.parametrize("only", ["crash:worker", "restart:worker", "cut:web:db"])
+def test_a_careful_worker_has_no_finding_and_no_gap(only):
+    assert outcome_of(HASTY.careful(), only) == ({}, [])
+
+
+class LosesOnlyWhenSlow(Database):
+    """It syncs so often that only the slow disk of a later cut leaves it anything to lose."""
+
+    def insert(self, content, key):
+        self.flaw = "loses" if self.engine.has_slow_disks else ""
+        return super().insert(content, key)
+
+
+def test_a_worker_is_not_blamed_for_what_a_database_loses_whose_disk_was_slowed_first():
+    shop = partial(QUEUEING, mongo=LosesOnlyWhenSlow)
+    result = audit(HASTY.careful(), only=["power-off:db:writes"], shop=shop)
+    assert [finding.id for finding in result.findings] == ["loss:db"]
 
 
 def test_a_kill_that_meets_no_job_is_a_gap(monkeypatch):
@@ -37,9 +72,8 @@ def test_a_kill_that_meets_no_job_is_a_gap(monkeypatch):
     assert "untested:crash:worker" in outcome_of(HASTY.careful(), "crash:worker")[1]
 
 
-@pytest.mark.parametrize("lists", [False, True])
-def test_a_database_that_keeps_its_writes_is_not_blamed_for_jobs_that_fail_without_it(lists):
-    findings, _ = outcome_of(replace(HASTY, lists_waiting_orders=lists), "crash:db")
+def test_jobs_that_a_list_shows_as_waiting_are_not_called_lost():
+    findings, _ = outcome_of(replace(HASTY, lists_waiting_orders=True), "crash:db")
     (finding,) = findings.values()
     assert (finding.id, "never finished" in finding.what, "lost" in finding.what) == (
         "unfinished:worker:after:db", True, False

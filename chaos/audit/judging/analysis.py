@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from statistics import mode
 
 from blackstart._shared.phrases import capitalised, listed, shortened
@@ -12,10 +12,10 @@ from chaos.audit.judging import excuses
 from chaos.audit.judging.ending import Ending, Sign, Symptom
 from chaos.audit.judging.errors import errors_of, is_of_a_login, is_refusal
 from chaos.audit.judging.excuses import Diagnosis, Effect, Ruling
-from chaos.audit.judging.observation import Observation
+from chaos.audit.judging.observation import Exposure, Observation
 from chaos.audit.judging.routes import STUCK_S, Route, Waiting, baselines_for, has_failed_before
-from chaos.audit.judging.suspects import Suspect, journey_suspects, loss_id, stated_suspect
-from chaos.audit.model.layout import Layout, Traffic
+from chaos.audit.judging.suspects import Suspect, down_id, journey_suspects, loss_id, stated_suspect
+from chaos.audit.model.layout import LOADED_RATE, Layout, Traffic
 from chaos.audit.planning.effects import LIMITS, LIMITS_AFTER_A_SURGE, LIMITS_UNDER_WRITES, can_hang, is_cache_outage
 from chaos.audit.planning.series import RECREATE, SILENT, Experiment
 from chaos.systems.troubles import Cause
@@ -147,6 +147,18 @@ class Analysis:
         if journey is not None and (journey.result == "unknown" or DOUBTS in journey.counts):
             return f"the journey's writes could not be checked: {journey.why}"
         return ""
+
+    @property
+    def exposures(self) -> Mapping[str, Exposure]:
+        """By journey. What meets a fault of a worker's link is a write's job, and not its request."""
+        caller, exposures = self.experiment.caller, self.seen.exposures
+        awaited = {journey: exposure for journey, exposure in exposures.items() if exposure.done is not None}
+        if caller not in self._layout.workers or not awaited:
+            return exposures
+        # A worker that calls even without a job may have had all its hits there.
+        calls_when_idle = self._layout.idle.get((caller, self.experiment.service), 0.0) >= LOADED_RATE
+        struck = 0 if calls_when_idle else self.seen.hits // len(awaited)
+        return {journey: Exposure(one.attempted, one.done or 0, struck) for journey, one in awaited.items()}
 
     @property
     def claim(self) -> str:
@@ -333,11 +345,15 @@ class Analysis:
                 return
         else:
             (name,) = symptom.affected
-            suspect = f"down:{name}" if name == self._cause else f"down:{name}:after:{self._cause}"
+            suspect = down_id(name, self._cause)
         what = f"{capitalised(self._in_words(symptom))}."
         if self.seen.services.is_final and symptom.trouble and symptom.trouble.cause is Cause.NOT_RUNNING:
             what = f"After {self.experiment.title}, {symptom.affected[0]} has exited, and nothing starts it again."
         is_conclusive = self._waited_in_full or self.experiment == RECREATE
+        # The journeys may have shown the same, by the work that a worker has left undone.
+        for same in [other for other in self.suspects if other.id == suspect and other.symptom is None]:
+            self.suspects.remove(same)
+            what, is_conclusive = f"{what} {same.what}", True
         self.suspects.append(Suspect(suspect, what, symptom.affected, is_conclusive, symptom))
 
     def _without_earlier_failures(self, routes: Sequence[str]) -> list[str]:

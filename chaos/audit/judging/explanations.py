@@ -248,7 +248,8 @@ def is_minor(case: Case, layout: Layout) -> bool:
 
 
 def _for_down(case: Case) -> str:
-    cause = case.symptom.trouble.cause if case.symptom and case.symptom.trouble else None
+    # Without a symptom of the service, it is a worker whose undone work has shown it.
+    cause = case.symptom.trouble.cause if case.symptom and case.symptom.trouble else Cause.TAKES_NO_JOBS
     if cause in BY_CAUSE:
         return BY_CAUSE[cause]
     for pattern, remedy in BY_LOG.items():

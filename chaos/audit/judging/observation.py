@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -121,6 +121,8 @@ class Exposure(NamedTuple):
     """Whatever their answer."""
     struck: int = 0
     """Those that have failed, or have waited for as long as a lost response takes."""
+    done: int | None = None
+    """If it awaits work in the background: about how many of the stored ones were done before the fault ended."""
 
 
 @dataclass
@@ -136,6 +138,8 @@ class Observation:
     """Whether Blackstart has failed to revert a fault, as when something holds a disk. The copy then has it still."""
     was_idle: bool = False
     """Whether its fault on the network hit none of the application's traffic."""
+    hits: int = 0
+    """How many packets or requests it is known to have hit."""
     is_first: bool = False
     """Whether it was the first run on a new copy."""
     is_on_a_clone: bool = False
@@ -168,6 +172,8 @@ class Observation:
     """The error of the request that has ended a journey's proof, or else the last one of its final reads."""
     exposures: Mapping[str, Exposure] = field(default_factory=dict)
     """By journey."""
+    ceased_work: Collection[str] = ()
+    """The requests that were confirmed again after the fault, and whose work was never done again."""
     stated: Sequence[CheckResult] = ()
     """The failed assertions and the checks of a locustfile."""
     rehearsed: Sequence[CheckResult] = ()

@@ -125,11 +125,11 @@ def too_few_writes(plays: Sequence[Analysis]) -> str:
     exposed: Counter[str] = Counter()
     for play in plays:
         if not (play.trouble or play.unchecked_writes):
-            for journey, exposure in play.seen.exposures.items():
+            for journey, exposure in play.exposures.items():
                 exposed[journey] += _exposed_writes(play.experiment, exposure)
     for journey, writes in exposed.items():
         if writes < EXPOSED_WRITES_MIN:
-            shown = f"the list of {journey} shows {counted(writes, 'write')} from the time of the fault"
+            shown = f"the fault is known to have met {counted(writes, 'write')} in the list of {journey}"
             if plays[-1].experiment.lost_percent < LOST_PERCENT:
                 return f"too few writes of {journey} got as far as their commit, even when fewer responses were lost"
             return f"{shown}, and a duplicate may take {EXPOSED_WRITES_MIN} to show"
@@ -152,9 +152,10 @@ def with_enough_writes(play: Analysis, round_trips: float) -> Experiment | None:
     response with p = 1 / n. If only commits lose their responses, n is the number of a write's transactions.
     """
     seen, experiment, (least_s, most_s) = play.seen, play.experiment, LONGER_FAULT_S
-    attempted, stored, struck = min(seen.exposures.values(), key=attrgetter("stored"), default=Exposure(0, 0))
-    if experiment.at_commits and stored and not struck:
+    exposures = play.exposures.values()
+    if experiment.at_commits and any(exposure.stored and not exposure.struck for exposure in exposures):
         return experiment.on_all_responses()
+    attempted, stored, *_ = min(exposures, key=attrgetter("stored"), default=Exposure(0, 0))
     if not attempted:
         return experiment._replace(longer_s=least_s)
     percent, stored_share = experiment.lost_percent, max(stored, 0.5) / attempted

@@ -61,6 +61,10 @@ def loss_id(experiment: Experiment) -> str:
     return f"loss:{experiment.service or 'all'}"
 
 
+def down_id(service: str, cause: str) -> str:
+    return f"down:{service}" if service == cause else f"down:{service}:after:{cause}"
+
+
 def journey_suspects(experiment: Experiment, layout: Layout, seen: Observation) -> Iterator[Suspect]:
     check = seen.journey
     if check is None or check.result != "failed":
@@ -82,6 +86,9 @@ def _id_of(findings: Sequence[Finding], experiment: Experiment, layout: Layout, 
     kind = KIND_OF_FATE[fate]
     if any(finding["fault"] is None for finding in findings):
         return f"{kind}:{WITHOUT_FAULT}"
+    has_ceased = fate == NEVER_FINISHED and all(finding["request"] in seen.ceased_work for finding in findings)
+    if has_ceased and (worker := _idle_worker(experiment, layout, seen)):
+        return down_id(worker, experiment.service or "all")  # the jobs may all be waiting still
     if fate == NEVER_FINISHED and experiment.service in layout.workers:
         # Another flaw than to lose a job in a crash, and one that every deployment meets.
         return f"unfinished:{experiment.service}" + (":stop" if experiment.fault == "restart" else "")
@@ -90,6 +97,17 @@ def _id_of(findings: Sequence[Finding], experiment: Experiment, layout: Layout, 
     if fate == NEVER_FINISHED and (worker := _dropping_worker(findings, experiment, layout, seen.struck_s)):
         return f"unfinished:{worker}:after:{experiment.service}"
     return loss_id(experiment) if kind == "loss" else f"{kind}:{experiment.service or 'all'}"
+
+
+def _idle_worker(experiment: Experiment, layout: Layout, seen: Observation) -> str:
+    """The worker that has done no work since the fault; empty if there is none."""
+    struck = {experiment.caller or experiment.service}
+    writing = {caller for caller, _ in layout.write_links}
+    callers = {caller for caller, name in layout.write_links if name == experiment.service}
+    for suspected in (struck, writing & seen.services.down.keys(), callers, writing):
+        if workers := suspected & layout.workers:
+            return min(workers)
+    return ""
 
 
 def _dropping_worker(findings: Sequence[Finding], experiment: Experiment, layout: Layout, struck_s: float) -> str:

@@ -23,12 +23,13 @@ from loadgen.workloads.journey import Written
 from reports.audit.result import Writes
 from reports.checkers.application_writes import NAME as JOURNEY
 from reports.checkers.evidence import History
+from reports.checkers.vanishing import is_past_caches
 from reports.harm.history import requests_by_route
 from reports.judge import Evidence, gather
 from reports.pressure import HostPressure
 from reports.rehearsals import wording_of
 from reports.rundir import CheckResult, Event, Verdict
-from reports.rundir.history import JOURNEYS, QUERY, REQUEST
+from reports.rundir.history import JOURNEYS, QUERY, REQUEST, Operation
 
 HELD_S = 0.2
 """A write that is missed only by the read right after it may have been done since."""
@@ -50,6 +51,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
         return seen
     seen.alerts = verdict.alerts
     seen.was_idle = any(fault.was_idle for fault in verdict.faults)
+    seen.hits = sum(fault.hits or 0 for fault in verdict.faults)
     events = evidence.events
     seen.injected_s, seen.healing_s = times_of_faults(events)
     of_the_fault = [event for event in events if event.get("name") not in (SLOWING, STALL)]
@@ -66,6 +68,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.stated = [replace(check, why=redact(check.why)) for check in verdict.checks if check.title]
     seen.rehearsed = [check for check in verdict.checks if wording_of(check.name)]
     seen.exposures = exposures_in(evidence.history, layout.traffic.journeys, seen.injected_s, seen.healing_s)
+    seen.ceased_work = _ceased_work(evidence.history, seen.healing_s)
     return seen
 
 
@@ -104,11 +107,35 @@ def exposures_in(history: History, journeys: Collection[str], start_s: float, en
         if any(written.terms.updates for written in writes):
             continue  # an update that is done twice leaves no second copy
         during = [written for written in writes if began_s <= written.sent_s < ended_s]
-        stored = sum(written.value in listed for written in during)
+        stored = [written.value for written in during if written.value in listed]
         usual_s = min(map(_took_s, writes), default=0.0)
         struck = sum(_took_s(written) >= usual_s + RESET_AFTER_S for written in during)
-        exposures[journey] = Exposure(len(during), stored, struck)
+        is_awaited = any(written.terms.within_s for written in writes)
+        done = _done_by(history, set(stored), end_s) if is_awaited else None
+        exposures[journey] = Exposure(len(during), len(stored), struck, done)
     return exposures
+
+
+def _done_by(history: History, values: Collection[str], at_s: float) -> int:
+    """Some writes stay unread during the load, so the others stand for all."""
+    reads = [one for one in _reads_in(history, at_s) if one.key in values]
+    read, shown = {one.key for one in reads}, {one.key for one in reads if one.observed != "0"}
+    return len(values) * len(shown) // max(1, len(read))
+
+
+def _ceased_work(history: History, healing_s: float) -> set[str]:
+    # The restart of the callers may have revived a worker.
+    shown = {one.key for one in _reads_in(history) if one.observed != "0" and not is_past_caches(one)}
+    since_s = history.start_ns / 1e9 + healing_s
+    confirmed = [one for one in writes_in(history.operations) if one.acknowledged_s and one.sent_s >= since_s]
+    awaited = {one.terms.request for one in confirmed if one.terms.within_s}
+    return awaited - {one.terms.request for one in confirmed if one.value in shown}
+
+
+def _reads_in(history: History, until_s: float = math.inf) -> list[Operation]:
+    """The journeys' reads that were answered, and had begun by a time."""
+    reads = (one for one in history.operations if one.table == JOURNEYS and one.op == "read" and one.outcome == "ok")
+    return [one for one in reads if one.invoked_ns - history.start_ns <= until_s * 1e9]
 
 
 def _took_s(written: Written) -> float:
@@ -151,10 +178,9 @@ def _why_it_proves_nothing(game: GameDay, verdict: Verdict, evidence: Evidence) 
 
 def was_work_waiting(history: History, at_s: float) -> bool:
     """Whether a confirmed write had been missing for a while at a time, and no read had shown it."""
-    until_ns = history.start_ns + round(at_s * 1e9)
-    reads = [one for one in history.operations if one.table == JOURNEYS and one.op == "read" and one.outcome == "ok"]
-    shown = {one.key for one in reads if one.observed != "0" and one.invoked_ns <= until_ns}
-    missed_ns = {one.key: one.invoked_ns for one in reads if one.observed == "0" and one.invoked_ns <= until_ns}
+    reads = _reads_in(history, at_s)
+    shown = {one.key for one in reads if one.observed != "0"}
+    missed_ns = {one.key: one.invoked_ns for one in reads if one.observed == "0"}
     waiting = [one for one in writes_in(history.operations) if one.value in missed_ns and one.value not in shown]
     return any(missed_ns[one.value] / 1e9 >= (one.acknowledged_s or math.inf) + HELD_S for one in waiting)
 

@@ -187,6 +187,8 @@ class MemoryInjection:
         self._active.discard(self)
         self._health.reverted()
         self._health.booted(self._spec.targets)
+        hits, self._engine.lost_answers = self._engine.lost_answers, 0
+        return Effect("confirmed", "it is in memory", hits) if hits else None
 
 
 def _crash(machine, spec):

@@ -108,6 +108,7 @@ class Program:
             raise ProcessEnded
         result = work(program)
         if engine.random.random() < engine.lost_shares.get(link, 0.0):
+            engine.lost_answers += 1
             raise AnswerLost(f"{service}: connection reset")
         return result
 
@@ -200,6 +201,7 @@ class Engine:
         self.packets = Counter()
         self.cut_links, self.reset_links = set(), set()
         self.delays_s, self.lost_shares = {}, {}
+        self.lost_answers = 0
         self.injection_s = 0.0
         """How long an injection goes on after its fault has begun to do harm."""
         self.revert_s = 0.0

@@ -119,7 +119,7 @@ def test_a_journey_with_too_few_writes_keeps_the_audit_from_passing():
     result = audited(RESPONSE_LOST, exposing(orders=60, refunds=0), exposing(orders=60, refunds=0))
     (gap,) = result.untested
     assert (result.verdict, gap.id) == ("invalid", "untested:response-lost:client:db")
-    assert "the list of refunds shows 0 writes from the time of the fault" in gap.why
+    assert "0 writes in the list of refunds" in gap.why
 
 
 def test_too_few_writes_are_a_gap_if_the_budget_allows_no_second_play():
@@ -214,6 +214,13 @@ def test_lost_commits_count_only_if_the_journeys_writes_have_met_them(struck, at
 
     experiment = RESPONSE_LOST._replace(at_commits=True, lost_percent=50)
     assert (audit_of(experiment, play).verdict, played) == ("passed", at_commits)
+
+
+def test_a_journey_whose_writes_meet_no_lost_commit_is_judged_beside_one_whose_writes_do():
+    def play(*_):
+        return replace(showing(), exposures={"orders": Exposure(40, 36, 18), "refunds": Exposure(44, 44, 0)})
+
+    assert audit_of(RESPONSE_LOST._replace(at_commits=True, lost_percent=50), play).verdict == "passed"
 
 
 def test_where_no_commit_can_be_seen_all_responses_are_lost_instead():

@@ -6,12 +6,14 @@ from functools import partial
 import pytest
 
 from blackstart._shared import timekeeping
-from chaos.audit.judging.explanations import AFTER_THE_WORK, FINISH_AT_THE_STOP, IDEMPOTENT_JOBS, RETRY_JOBS
-from chaos.audit.planning import playbooks
+from chaos.audit.judging.explanations import AFTER_THE_WORK, BY_CAUSE, FINISH_AT_THE_STOP, IDEMPOTENT_JOBS, RETRY_JOBS
+from chaos.audit.planning import playbooks, series
+from chaos.systems.troubles import Cause
 from tests.helpers.applications.deployment import FLAWS, with_flaw
 from tests.helpers.applications.programs import Database
-from tests.helpers.applications.queues import QUEUEING, WithQueue
+from tests.helpers.applications.queues import QUEUEING, QueueWorker, WithQueue
 from tests.helpers.applications.whole import audit, game_day
+from tests.helpers.memory.engine import NoAnswer
 
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 HASTY = WithQueue()
@@ -45,6 +47,44 @@ def test_a_flaw_of_a_worker_is_one_finding_with_its_own_remedy(flaw, remedy):
 @pytest.mark.parametrize("only", ["crash:worker", "restart:worker", "cut:web:db"])
 def test_a_careful_worker_has_no_finding_and_no_gap(only):
     assert outcome_of(HASTY.careful(), only) == ({}, [])
+
+
+@pytest.mark.parametrize("sends_heartbeats", [False, True])
+def test_a_worker_that_sticks_in_a_job_has_dropped_nothing_and_needs_a_timeout(sends_heartbeats):
+    flaw = FLAWS["job-has-no-timeout"]
+    findings, _ = outcome_of(flawed("job-has-no-timeout", sends_heartbeats=sends_heartbeats), flaw.only)
+    assert list(findings) == [flaw.label]
+    finding = findings[flaw.label]
+    assert (finding.remedy, finding.seen, finding.plays) == (BY_CAUSE[Cause.TAKES_NO_JOBS], 1, 1)
+    assert "never finished" in finding.what
+
+
+@pytest.fixture
+def only_commits_lose_responses(monkeypatch):
+    """As for a write of many queries to PostgreSQL."""
+    monkeypatch.setattr(series, "WITH_COMMITS", ["other"])
+    monkeypatch.setattr(series, "ROUND_TRIPS_MAX", 0)
+
+
+@pytest.mark.usefixtures("only_commits_lose_responses")
+def test_the_lost_commits_of_a_worker_are_judged_in_one_run():
+    result = audit(HASTY.careful(), only=["response-lost:worker:db"])
+    assert (result.verdict, result.experiments[0].plays) == ("passed", 1)
+
+
+class GivesUpEarly(QueueWorker):
+    """While responses are lost, none of its jobs gets as far as its commit, which it would repeat."""
+
+    def _store(self, database, key, row):
+        if not self.engine.lost_shares:
+            return super()._store(database, key, row)
+        raise NoAnswer
+
+
+def test_jobs_that_are_done_only_after_the_fault_were_not_exposed_to_it():
+    shop = partial(QUEUEING, worker=GivesUpEarly)
+    result = audit(flawed("job-is-not-idempotent"), shop=shop)
+    assert [gap.id for gap in result.gaps()] == ["untested:response-lost:worker:db"]
 
 
 class LosesOnlyWhenSlow(Database):

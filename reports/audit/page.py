@@ -188,7 +188,7 @@ def _graph(audit: Audit) -> Graph:
         for place, name in enumerate(names):
             centres[name] = (width * (place + 0.5) / len(names), ROW * (row + 0.5))
     arrows = [(caller, called, _arrow(centres[caller], centres[called])) for caller, called in audit.dependencies]
-    involved = {finding.id.split(":")[1] for finding in audit.findings}
+    involved = {name for finding in audit.findings for name in finding.services}
     return Graph(width, ROW * len(tiers), centres, arrows, involved)
 
 

@@ -58,6 +58,8 @@ _CLAUSES = {
     "unnoticed": "a fault of {} pages nobody",
 }
 """A finding in the first sentence, with the service that its id names."""
+OR = "+"
+"""No service has it in its name."""
 WITHOUT_FAULT = "without-fault"
 """In the place of a service, in the id of a finding that needs no fault."""
 _CAUSES = {
@@ -261,13 +263,18 @@ class Finding(msgspec.Struct, kw_only=True):
         """``detail`` and ``log``, which are the same for a service that stays down."""
         return "\n".join(filter(None, dict.fromkeys([self.detail, self.log])))
 
+    @property
+    def services(self) -> list[str]:
+        """The service that its id names; several if the evidence cannot tell which of them is to blame."""
+        return self.id.split(":")[1].split(OR)
+
     def as_claim(self) -> Claim:
         return Claim(self.id, "refuted", self._clause(), self.seen, accepted=self.accepted)
 
     def _clause(self) -> str:
         if rehearsed := wording_of(self.id):
             return rehearsed.failure
-        _, service, *cause = self.id.split(":")
+        service, cause = " or ".join(self.services), self.id.split(":")[2:]
         if service == WITHOUT_FAULT:
             return f"{_WITHOUT_FAULT[self.kind]} without any fault"
         if self.id == "recovery:recreate":
@@ -275,6 +282,11 @@ class Finding(msgspec.Struct, kw_only=True):
         if cause and (clause := _CAUSES.get((self.kind, cause[0]))):
             return clause.format(service, cause[-1])
         return _CLAUSES[self.kind].format("all services" if service == "all" else service)
+
+
+def one_of(services: Iterable[str]) -> str:
+    """Names in a finding's id each service that may be to blame: ``mailer+worker``."""
+    return OR.join(sorted(services))
 
 
 def label_of(finding_id: str, experiment: str) -> str:

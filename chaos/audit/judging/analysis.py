@@ -14,7 +14,7 @@ from chaos.audit.judging.errors import errors_of, is_of_a_login, is_refusal
 from chaos.audit.judging.excuses import Diagnosis, Effect, Ruling
 from chaos.audit.judging.observation import Exposure, Observation
 from chaos.audit.judging.routes import STUCK_S, Route, Waiting, baselines_for, has_failed_before
-from chaos.audit.judging.suspects import Suspect, down_id, journey_suspects, loss_id, stated_suspect
+from chaos.audit.judging.suspects import Suspect, down_id, journey_suspects, loss_id, may_hide_a_loss, stated_suspect
 from chaos.audit.model.layout import LOADED_RATE, Layout, Traffic
 from chaos.audit.planning.effects import LIMITS, LIMITS_AFTER_A_SURGE, LIMITS_UNDER_WRITES, can_hang, is_cache_outage
 from chaos.audit.planning.series import RECREATE, SILENT, Experiment
@@ -287,6 +287,9 @@ class Analysis:
             self.suspects.append(suspect)
             if suspect.id.endswith(f":{WITHOUT_FAULT}"):
                 self._note_failure_before("the journeys' check")
+            if may_hide_a_loss(suspect, self.experiment, self._layout, self.seen):
+                why = f"while a worker drops jobs, it cannot be seen whether {self.experiment.service} loses writes too"
+                self.untested.append(Untested(f"untested:{self.experiment.name}", why, blocks=True))
         if self._reads_disagree():
             name = self.experiment.name
             self.untested.append(Untested(f"untested:{name}", f"in {name}, {self.unchecked_writes}", blocks=True))

@@ -166,10 +166,10 @@ class Findings:
         return finding
 
     def _explain(self, finding: Finding, suspect: Suspect, play: Analysis) -> None:
-        name = finding.id.split(":")[1]
+        name, *others = finding.services
         restarts = all(service.restart_policy for service in self._result.services if service.name == name)
         case = explanations.Case(finding.kind, name, suspect.symptom, "", play.experiment, restarts)
-        services = explanations.services_to_quote(case, self._layout)
+        services = [*explanations.services_to_quote(case, self._layout), *others]
         usual: set[str] = set()
         if finding.kind != "ephemeral":  # there, that a service starts as it did the first time is the very point
             usual.update(*(service.usual_lines for service in self._layout.services.values()))

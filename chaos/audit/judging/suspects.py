@@ -11,7 +11,7 @@ from chaos.audit.judging.ending import Symptom
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import UNREACHABLE, Experiment
-from reports.audit.result import WITHOUT_FAULT
+from reports.audit.result import WITHOUT_FAULT, one_of
 from reports.checkers.application_writes import fates_in_words
 from reports.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
 from reports.rundir import CheckResult, Finding
@@ -77,6 +77,9 @@ def journey_suspects(experiment: Experiment, layout: Layout, seen: Observation) 
         when = "Beginning without any fault" if suspect.endswith(f":{WITHOUT_FAULT}") else f"When {experiment.title}"
         requests = sorted({finding["request"] for finding in check.findings if finding["fate"] in fates})
         what = f"{when}, {fates_in_words({fate: check.counts[fate] for fate in fates})} ({shortened(requests)})."
+        workers = sorted(layout.writing_workers(experiment.service))
+        if fates == [NEVER_FINISHED] and suspect == loss_id(experiment) and workers and not experiment.caller:
+            what += f" They were dropped by {' or '.join([experiment.service or 'a store', *workers])}."
         yield Suspect(suspect, f"{what} In all, {check.looked_at:,} were acknowledged in that run.", tuple(requests))
 
 
@@ -87,40 +90,46 @@ def _id_of(findings: Sequence[Finding], experiment: Experiment, layout: Layout, 
     if any(finding["fault"] is None for finding in findings):
         return f"{kind}:{WITHOUT_FAULT}"
     has_ceased = fate == NEVER_FINISHED and all(finding["request"] in seen.ceased_work for finding in findings)
-    if has_ceased and (worker := _idle_worker(experiment, layout, seen)):
-        return down_id(worker, experiment.service or "all")  # the jobs may all be waiting still
+    if has_ceased and (workers := _idle_workers(experiment, layout, seen)):
+        return down_id(one_of(workers), experiment.service or "all")  # the jobs may all be waiting still
     if fate == NEVER_FINISHED and experiment.service in layout.workers:
         # Another flaw than to lose a job in a crash, and one that every deployment meets.
         return f"unfinished:{experiment.service}" + (":stop" if experiment.fault == "restart" else "")
     if fate == DUPLICATED and experiment.caller in layout.workers:
         return f"duplicate:{experiment.caller}:after:{experiment.service}"
-    if fate == NEVER_FINISHED and (worker := _dropping_worker(findings, experiment, layout, seen.struck_s)):
-        return f"unfinished:{worker}:after:{experiment.service}"
+    if fate == NEVER_FINISHED and (workers := _dropping_workers(findings, experiment, layout, seen.struck_s)):
+        return f"unfinished:{one_of(workers)}:after:{experiment.service}"
     return loss_id(experiment) if kind == "loss" else f"{kind}:{experiment.service or 'all'}"
 
 
-def _idle_worker(experiment: Experiment, layout: Layout, seen: Observation) -> str:
-    """The worker that has done no work since the fault; empty if there is none."""
-    struck = {experiment.caller or experiment.service}
-    writing = {caller for caller, _ in layout.write_links}
-    callers = {caller for caller, name in layout.write_links if name == experiment.service}
-    for suspected in (struck, writing & seen.services.down.keys(), callers, writing):
-        if workers := suspected & layout.workers:
-            return min(workers)
-    return ""
+def _idle_workers(experiment: Experiment, layout: Layout, seen: Observation) -> set[str]:
+    """The workers of which one has done no work since the fault, as few as the evidence allows."""
+    struck = {experiment.caller or experiment.service} & layout.workers
+    down = layout.writing_workers() & seen.services.down.keys()
+    return struck or down or layout.writing_workers(experiment.service) or layout.writing_workers()
 
 
-def _dropping_worker(findings: Sequence[Finding], experiment: Experiment, layout: Layout, struck_s: float) -> str:
-    """The worker whose jobs have failed for want of the struck service; empty if that may have lost them itself."""
+def _dropping_workers(findings: Sequence[Finding], experiment: Experiment, layout: Layout, struck_s: float) -> set[str]:
+    """The workers whose jobs may have failed without the struck service; none if that may have lost them itself."""
     struck = experiment.service
     if experiment.caller:
-        return experiment.caller if experiment.caller in layout.workers else ""
-    if any(queue == struck for _, queue in layout.consumers | layout.pollers):
-        return ""
-    callers = sorted(caller for caller, name in layout.write_links if name == struck and caller in layout.workers)
+        return {experiment.caller} & layout.workers
+    if not struck:
+        return set()
+    callers = layout.writing_workers(struck)
+    if any((worker, struck) in layout.consumers | layout.pollers for worker in callers):
+        return set()  # it is their queue
     # What was confirmed while a store was down, that store never had.
     came_later = any(finding["invoked_s"] >= struck_s for finding in findings)
-    return callers[0] if callers and (came_later or experiment.fault in UNREACHABLE) else ""
+    return callers if came_later or experiment.fault in UNREACHABLE else set()
+
+
+def may_hide_a_loss(suspect: Suspect, experiment: Experiment, layout: Layout, seen: Observation) -> bool:
+    """Whether a worker is blamed for writes of which a power cut may have lost some, and nothing else would tell."""
+    if suspect.kind != "unfinished" or seen.journey is None or layout.has_client(experiment.service):
+        return False
+    unfinished = [finding for finding in seen.journey.findings if finding["fate"] == NEVER_FINISHED]
+    return experiment.is_test_of_journeys(layout) and any(one["invoked_s"] < seen.struck_s for one in unfinished)
 
 
 def stated_suspect(experiment: Experiment, refuted: CheckResult, injected_s: float) -> Suspect:

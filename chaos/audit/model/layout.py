@@ -253,6 +253,10 @@ class Layout:
         """The same, if a journey waits for work in the background. Otherwise nothing shows what becomes of a job."""
         return self.workers if any(map(is_work, self.baseline)) else set()
 
+    def writing_workers(self, called: str = "") -> set[str]:
+        """The workers that call a service, or any, when a journey writes."""
+        return {caller for caller, name in self.write_links if called in (name, "")} & self.workers
+
     def sidecars_of(self, services: Collection[str]) -> list[str]:
         """The services that keep running in the networks of some others."""
         return [sidecar for name in services if name in self.services for sidecar in self.services[name].sidecars]

@@ -13,6 +13,7 @@ from chaos.audit.model.layout import Service, Store
 from chaos.audit.planning.playbooks import playbook
 from chaos.audit.planning.series import Experiment, series
 from chaos.audit.playing.evidence import exposures_in
+from chaos.systems.troubles import Cause, Trouble
 from loadgen.clients.base import Persistence
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
@@ -60,6 +61,53 @@ def showing(fate=None, result="ok"):
 def test_each_fate_is_a_finding(fate, finding):
     result = audited(CRASH, *[showing(fate)] * (2 if fate == "read-late" else 1))
     assert (result.verdict, [found.id for found in result.findings]) == ("failed", [finding])
+
+
+def with_workers(*workers, pollers=()):
+    """Each takes its jobs from a queue, and stores them in the database."""
+    services = LAYOUT.services | {name: Service() for name in ("queue", *workers, *pollers)}
+    consumers = {(name, "queue") for name in workers}
+    write_links = {*consumers, *((name, "db") for name in workers)}
+    polling = {(name, "db") for name in pollers}
+    return replace(LAYOUT, services=services, consumers=consumers, pollers=polling, write_links=write_links)
+
+
+@pytest.mark.parametrize(
+    ("experiment", "layout", "label"),
+    [
+        (CRASH, with_workers("worker"), "unfinished:worker:after:db"),
+        (CRASH, with_workers("mailer", "worker"), "unfinished:mailer+worker:after:db"),
+        (Experiment("reset", "db", "worker"), with_workers("mailer", "worker"), "unfinished:worker:after:db"),
+        (CRASH, with_workers("worker", pollers=["clock"]), "unfinished:worker:after:db"),
+        (Experiment("crash", "queue"), with_workers("worker"), "loss:queue"),
+    ],
+)
+def test_work_that_is_never_finished_names_the_workers_that_may_have_dropped_it(experiment, layout, label):
+    play = replace(showing("never-finished"), struck_s=0.5)
+    assert [finding.id for finding in audited(experiment, play, layout=layout).findings] == [label]
+
+
+def test_a_queue_is_not_named_alone_for_jobs_that_its_worker_may_have_dropped():
+    result = audited(Experiment("crash", "queue"), showing("never-finished"), layout=with_workers("worker"))
+    assert "queue or worker" in result.findings[0].what
+
+
+@pytest.mark.parametrize(("idle", "label"), [(["worker"], "down:worker:after:db"), ([], "down:mailer+worker:after:db")])
+def test_work_that_has_ceased_is_blamed_on_the_worker_that_takes_no_jobs(idle, label):
+    services = down(**dict.fromkeys(idle, Trouble(Cause.TAKES_NO_JOBS, "it takes no jobs")))
+    play = replace(showing("never-finished"), ceased_work={"POST /orders"}, services=services)
+    result = audited(CRASH, play, layout=with_workers("mailer", "worker"))
+    assert [finding.id for finding in result.findings] == [label]
+
+
+@pytest.mark.parametrize(("sent_s", "verdict"), [([1.0], "passed"), ([0.2, 1.0], "invalid")])
+def test_an_accepted_worker_that_drops_jobs_hides_no_loss_of_a_database_in_a_power_cut(sent_s, verdict):
+    play = replace(showing("never-finished"), struck_s=0.5)
+    play.journey.findings[:] = [play.journey.findings[0] | {"invoked_s": at_s} for at_s in sent_s]
+    layout = replace(with_workers("worker"), journeys_data={("db", "/pg")})
+    layout.services["db"] = Service(store=Store("other", False, "/pg"))
+    result = audit_of(POWER_OFF._replace(writes=True), lambda *_: play, ["unfinished:worker:after:db"], layout=layout)
+    assert result.verdict == verdict
 
 
 def test_writes_that_could_not_be_checked_keep_the_audit_from_passing():

@@ -125,11 +125,7 @@ def _journeys(audit: Audit) -> list[str]:
     source = listed(audit.journeys) or "the locustfile"
     if fates := fates_in_words(counts):
         return [f"Of the {counted(counts['acknowledged'], 'acknowledged write')} of {source}, {fates}."]
-    lines = [f"With {source}, {all_there(counts['acknowledged'], counts)}."]
-    for outcome in audit.experiments:
-        if outcome.journey and outcome.settings:
-            lines.append(f"With {listed(outcome.settings)}, a write could still be lost when {outcome.title}.")
-    return lines
+    return [f"With {source}, {all_there(counts['acknowledged'], counts)}."]
 
 
 def _times(audit: Audit) -> list[str]:

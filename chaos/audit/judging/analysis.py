@@ -290,9 +290,20 @@ class Analysis:
             if may_hide_a_loss(suspect, self.experiment, self._layout, self.seen):
                 why = f"while a worker drops jobs, it cannot be seen whether {self.experiment.service} loses writes too"
                 self.untested.append(Untested(f"untested:{self.experiment.name}", why, blocks=True))
+        if caches := self._caches_in_the_way():
+            why = f"{listed(caches)} may hide a loss from the locustfile; make its writes a --journey instead"
+            self.untested.append(Untested("untested:caches", why, blocks=True))
         if self._reads_disagree():
             name = self.experiment.name
             self.untested.append(Untested(f"untested:{name}", f"in {name}, {self.unchecked_writes}", blocks=True))
+
+    def _caches_in_the_way(self) -> list[str]:
+        """Those that a locustfile's final reads may have come from. Only for journeys are they emptied."""
+        layout, journey = self._layout, self.seen.journey
+        store = layout.store_of(self.experiment.service)
+        if not (layout.traffic.locustfile and journey and store and store.keeps_data):
+            return []
+        return [name for name, service in layout.services.items() if service.store and service.store.cache]
 
     def _judge_stated(self) -> None:
         name = self.experiment.name

@@ -7,11 +7,12 @@ from collections.abc import Callable, Sequence
 
 from msgspec import structs
 
+from blackstart._shared.phrases import listed
 from chaos.audit.judging import excuses, explanations
 from chaos.audit.judging.analysis import Analysis
 from chaos.audit.judging.observation import Observation
 from chaos.audit.judging.records import Record, open_doubt, records_of, too_few_writes, unchecked_writes, without_a_list
-from chaos.audit.judging.suspects import LASTING, Suspect
+from chaos.audit.judging.suspects import LASTING, Suspect, loss_id
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import Experiment
 from reports.audit.result import Audit, Finding, Outcome, Untested
@@ -66,6 +67,9 @@ class Findings:
         if why := unchecked_writes(plays) or without_a_list(plays) or self.too_few_writes(plays):
             gap = Untested(f"untested:{experiment.name}", f"in {experiment.name}, {why}{advice}", blocks=True)
             self._result.leave_untested(gap)
+        has_lost_writes = any(play.seen.writes and play.seen.writes.lost for play in usable)
+        if outcome.settings and usable and not has_lost_writes:
+            self._note_unsafe(experiment, outcome.settings)
         for record in records:
             if self.known(record.best.suspect, experiment) or record.is_finding():
                 continue
@@ -74,6 +78,13 @@ class Findings:
             else:
                 self._result.untested.append(_still_open(record))
         return outcome
+
+    def _note_unsafe(self, experiment: Experiment, settings: Sequence[str]) -> None:
+        """A store that acknowledges before it syncs has kept its writes by luck."""
+        loss = Suspect(loss_id(experiment), "", ())
+        if not self.known(loss, experiment):
+            why = f"no write was lost when {experiment.title}, but with {listed(settings)} one can be"
+            self._result.leave_untested(Untested(f"untested:{loss.id}", why, blocks=True))
 
     def fails_with(self, kind: str, plays: Sequence[Analysis]) -> bool:
         """Whether the plays show such a flaw, so that more of them are pointless. One that the user accepts must not

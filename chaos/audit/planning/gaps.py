@@ -160,6 +160,13 @@ def of_workers(name: str, why: str) -> Gap:
     return Gap(f"workers:{name}", f"whether {name} has workers that take jobs cannot be seen: {why}", _on_process(name))
 
 
+def _of_jobs(layout: Layout) -> Iterator[Gap]:
+    for name in sorted(layout.workers - (layout.awaited_workers & layout.writing_workers())):
+        why = f"no journey awaits the work of {name}, so the jobs that it drops are not counted"
+        advice = "give a --journey with 'within' that reads what it makes"
+        yield Gap(f"jobs:{name}", why, [Experiment("crash", name), Experiment("restart", name)], advice=advice)
+
+
 def of_database(name: str, path: str, why: str) -> Gap:
     return Gap(f"corrupt:{name}", f"the integrity of {path} cannot be checked: {why}", on_volume(name))
 
@@ -193,7 +200,8 @@ def possible_links(layout: Layout, declared: Collection[Link]) -> list[Link]:
 
 
 def of_load(layout: Layout, declared: Collection[Link]) -> Iterator[Gap]:
-    """The dependencies and data stores that the load does not reach, so that their faults show nothing."""
+    """The workers, dependencies and data stores that the load does not reach, so that their faults show nothing."""
+    yield from _of_jobs(layout)
     idle = set()
     for link in possible_links(layout, declared):
         caller, name = link

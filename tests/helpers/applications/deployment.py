@@ -208,11 +208,15 @@ def with_flaw(deployment, name):
 
 
 def _fitted(deployment):
-    """A shop with a queue works in the background, and so has nothing to put into its cache when it confirms."""
+    """A shop with a queue works in the background, and lets a journey see whether a job is done, and how often."""
     if not deployment.queue:
         return deployment
-    cache = deployment.traits.cache and "reading"
-    return replace(deployment, traits=replace(deployment.traits, background=True, cache=cache))
+    traits = deployment.traits
+    listing = traits.listing if traits.listing in ("pages", "search") else "all"
+    traits = replace(traits, background=True, cache=traits.cache and "reading", listing=listing)
+    # The journey of such a job may read by its list.
+    lists_waiting_orders = deployment.lists_waiting_orders and traits.shape != "job"
+    return replace(deployment, traits=traits, lists_waiting_orders=lists_waiting_orders)
 
 
 def sound_twin(deployment):

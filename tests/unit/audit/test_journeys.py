@@ -17,7 +17,6 @@ from chaos.systems.troubles import Cause, Trouble
 from loadgen.clients.base import Persistence
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
-from reports.audit.notes import notes
 from reports.checkers.evidence import History
 from reports.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
@@ -124,9 +123,16 @@ def test_another_finding_does_not_end_the_power_cuts():
     assert audited(POWER_OFF, *plays, layout=WRITING, accepted=["duplicate:db"]).verdict == "failed"
 
 
-def test_if_none_is_the_report_names_the_setting():
+def test_a_store_that_syncs_late_and_has_lost_nothing_is_a_gap():
     result = audited(POWER_OFF, *[showing()] * CUTS_MAX, layout=WRITING)
-    assert "With synchronous_commit=off, a write could still be lost" in dict(notes(result))["Journeys"][-1]
+    assert (result.verdict, [gap.id for gap in result.gaps()]) == ("invalid", ["untested:loss:db"])
+
+
+@pytest.mark.parametrize(("has_cache", "gaps"), [(True, ["untested:caches"]), (False, [])])
+def test_a_cache_that_is_not_emptied_leaves_the_writes_of_a_locustfile_untested(has_cache, gaps):
+    services = LAYOUT.services | {"redis": Service(store=Store("redis", has_cache, "/data", {}))}
+    layout = replace(LAYOUT, services=services, traffic=replace(LAYOUT.traffic, locustfile="locustfile.py"))
+    assert [gap.id for gap in audited(CRASH, showing(), layout=layout).gaps()] == gaps
 
 
 def test_responses_are_lost_only_where_a_write_goes():

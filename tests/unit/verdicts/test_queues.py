@@ -9,7 +9,7 @@ from blackstart._shared import timekeeping
 from chaos.audit.judging.explanations import AFTER_THE_WORK, BY_CAUSE, FINISH_AT_THE_STOP, IDEMPOTENT_JOBS, RETRY_JOBS
 from chaos.audit.planning import playbooks, series
 from chaos.systems.troubles import Cause
-from tests.helpers.applications.deployment import FLAWS, with_flaw
+from tests.helpers.applications.deployment import FLAWS, Deployment, with_flaw
 from tests.helpers.applications.programs import Database
 from tests.helpers.applications.queues import QUEUEING, QueueWorker, WithQueue
 from tests.helpers.applications.whole import audit, game_day
@@ -99,6 +99,11 @@ def test_a_worker_is_not_blamed_for_what_a_database_loses_whose_disk_was_slowed_
     shop = partial(QUEUEING, mongo=LosesOnlyWhenSlow)
     result = audit(HASTY.careful(), only=["power-off:db:writes"], shop=shop)
     assert [finding.id for finding in result.findings] == ["loss:db"]
+
+
+def test_a_worker_whose_jobs_no_journey_awaits_is_a_gap():
+    result = audit(Deployment(has_worker=True), only=["crash:worker"])
+    assert [gap.id for gap in result.gaps()] == ["untested:jobs:worker"]
 
 
 def test_a_kill_that_meets_no_job_is_a_gap(monkeypatch):

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from chaos.audit.judging.observation import Exposure, Host, Observation, Services, was_crowded
 from chaos.audit.model.layout import Layout, role_of
-from chaos.audit.planning.playbooks import SLOWING, STALL, WRITABLE
+from chaos.audit.planning.playbooks import SLOWING, STALL, STALL_S, WRITABLE
 from chaos.engine.game import GameDay
 from chaos.machines.agent.targetops.interception import RESET_AFTER_S
 from chaos.systems.aftermath import RECOVERED
@@ -181,8 +181,22 @@ def was_work_waiting(history: History, at_s: float) -> bool:
     reads = _reads_in(history, at_s)
     shown = {one.key for one in reads if one.observed != "0"}
     missed_ns = {one.key: one.invoked_ns for one in reads if one.observed == "0"}
-    waiting = [one for one in writes_in(history.operations) if one.value in missed_ns and one.value not in shown]
+    writes = writes_in(history.operations)
+    if _was_asking_for_a_job(writes, history.start_ns / 1e9 + at_s):
+        return True
+    waiting = [one for one in writes if one.value in missed_ns and one.value not in shown]
     return any(missed_ns[one.value] / 1e9 >= (one.acknowledged_s or math.inf) + HELD_S for one in waiting)
+
+
+def _was_asking_for_a_job(writes: Sequence[Written], at_s: float) -> bool:
+    """A write that polls its job ends only when that is done, so no read has missed it. It takes longer instead."""
+    confirmed = [one for one in writes if one.terms.within_s and one.acknowledged_s]
+    usual_s = {one.terms.source: 0.0 for one in confirmed}
+    for one in confirmed:
+        if one.sent_s + _took_s(one) < at_s - STALL_S:
+            usual_s[one.terms.source] = max(usual_s[one.terms.source], _took_s(one))
+    under_way = [one for one in confirmed if one.sent_s + _took_s(one) > at_s]
+    return any(at_s - one.sent_s >= usual_s[one.terms.source] + HELD_S for one in under_way)
 
 
 def _times(events: Sequence[Event], **fields: str) -> list[float]:

@@ -9,6 +9,7 @@ from blackstart._shared import timekeeping
 from chaos.audit.judging.explanations import AFTER_THE_WORK, BY_CAUSE, FINISH_AT_THE_STOP, IDEMPOTENT_JOBS, RETRY_JOBS
 from chaos.audit.planning import playbooks, series
 from chaos.systems.troubles import Cause
+from tests.helpers.applications.application import Traits
 from tests.helpers.applications.deployment import FLAWS, Deployment, with_flaw
 from tests.helpers.applications.programs import Database
 from tests.helpers.applications.queues import QUEUEING, QueueWorker, WithQueue
@@ -99,6 +100,12 @@ def test_a_worker_is_not_blamed_for_what_a_database_loses_whose_disk_was_slowed_
     shop = partial(QUEUEING, mongo=LosesOnlyWhenSlow)
     result = audit(HASTY.careful(), only=["power-off:db:writes"], shop=shop)
     assert [finding.id for finding in result.findings] == ["loss:db"]
+
+
+def test_a_write_that_asks_for_its_job_until_it_is_done_shows_that_the_worker_held_one():
+    deployment = flawed("job-dies-in-a-crash", traits=Traits(shape="job", background=True))
+    findings, gaps = outcome_of(deployment, "crash:worker")
+    assert (list(findings), gaps) == (["unfinished:worker"], [])
 
 
 def test_a_worker_whose_jobs_no_journey_awaits_is_a_gap():

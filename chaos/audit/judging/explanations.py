@@ -12,7 +12,7 @@ from chaos.audit.judging.ending import Symptom
 from chaos.audit.judging.errors import is_redirect
 from chaos.audit.model.layout import Layout
 from chaos.audit.model.purposes import CACHE_LABEL
-from chaos.audit.planning.series import OF_THE_DISK, RECREATE, UNREACHABLE, Experiment
+from chaos.audit.planning.series import OF_THE_DISK, RECREATE, SILENT, UNREACHABLE, Experiment
 from chaos.systems.troubles import Cause
 from reports.audit.result import WITHOUT_FAULT
 from reports.rundir.logs import COLOUR, shape_of
@@ -265,7 +265,8 @@ def _for_down(case: Case) -> str:
 
 def _for_unfinished(case: Case) -> str:
     if case.experiment.service != case.service:
-        return RETRY_JOBS
+        # A job that waits for ever looks like one that has failed, as long as other threads go on.
+        return f"Give each job a timeout. {RETRY_JOBS}" if case.experiment.fault in SILENT else RETRY_JOBS
     return FINISH_AT_THE_STOP if case.experiment.fault == "restart" else AFTER_THE_WORK
 
 

@@ -40,7 +40,8 @@ FLAWS = {
     "job-dies-in-a-crash": Flaw("crash:worker", "unfinished:worker", QUEUE),
     "job-dies-at-a-stop": Flaw("restart:worker", "unfinished:worker:stop", QUEUE),
     "job-is-never-tried-again": Flaw("crash:db", "unfinished:worker:after:db", QUEUE),
-    "job-has-no-timeout": Flaw("cut:worker:db", "down:worker:after:db", QUEUE),
+    # It does one job at a time. With threads to spare, others would do the same jobs, and no harm would show.
+    "job-has-no-timeout": Flaw("cut:worker:db", "down:worker:after:db", QUEUE | {"job_s": 0.015}),
     "job-is-not-idempotent": Flaw("response-lost:worker:db", "duplicate:worker:after:db", QUEUE),
     "exits-without-its-store": Flaw("crash:db", "down:web:after:db"),
     "uploads-are-not-synced": Flaw("power-off:web*", "loss:web", UPLOADS),

@@ -86,6 +86,12 @@ def test_work_that_is_never_finished_names_the_workers_that_may_have_dropped_it(
     assert [finding.id for finding in audited(experiment, play, layout=layout).findings] == [label]
 
 
+@pytest.mark.parametrize(("fault", "may_wait"), [("cut", True), ("reset", False)])
+def test_jobs_that_may_still_wait_for_a_silent_store_need_a_timeout(fault, may_wait):
+    result = audited(Experiment(fault, "db", "worker"), showing("never-finished"), layout=with_workers("worker"))
+    assert ("timeout" in result.findings[0].remedy) is may_wait
+
+
 def test_a_queue_is_not_named_alone_for_jobs_that_its_worker_may_have_dropped():
     result = audited(Experiment("crash", "queue"), showing("never-finished"), layout=with_workers("worker"))
     assert "queue or worker" in result.findings[0].what

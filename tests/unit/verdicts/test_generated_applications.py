@@ -53,7 +53,7 @@ def test_no_audit_or_drill_has_a_wrong_verdict_and_few_sound_applications_have_a
     assert verdicts["sound", "invalid"] + verdicts["sound", "aborted"] <= 2, verdicts
 
 
-@pytest.mark.parametrize("flaw", [name for name in AUDITED if FLAWS[name].needs != QUEUE])
+@pytest.mark.parametrize("flaw", [name for name in AUDITED if not name.startswith("job-")])
 def test_each_flaw_gets_its_own_label(flaw):
     """Those of a queue's worker get theirs in ``test_queues.py``."""
     assert FLAWS[flaw].label in labels_of(audit(with_flaw(Deployment(), flaw)))

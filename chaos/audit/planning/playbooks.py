@@ -252,6 +252,7 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         method.insert(0, _action(SLOWING, "slow-disk", "victim") | {"for": BEFORE_S + BRIEF_S, "with": {"lag": 0.4}})
     if stall := _stall(experiment, layout):
         targets["stalled"], stalling = stall
+        target["mode"] = "all"  # any replica may be the one that holds a job
         action |= {"at": STALL_S, "for": action["for"] - STALL_S}  # jobs wait no longer than without the stall
         method.insert(0, _action(STALL, "", "stalled") | stalling | {"for": STALL_S + 0.5})
     if experiment.restarts:

@@ -102,6 +102,17 @@ def test_a_worker_is_not_blamed_for_what_a_database_loses_whose_disk_was_slowed_
     assert [finding.id for finding in result.findings] == ["loss:db"]
 
 
+@pytest.mark.parametrize("busy_replica", [0, 1])
+def test_the_replica_that_holds_the_jobs_is_struck(busy_replica):
+    class OneTakesAll(QueueWorker):
+        def _has_room(self):
+            return self.container.replica == busy_replica and super()._has_room()
+
+    deployment = flawed("job-dies-in-a-crash", worker_replicas=2, sends_heartbeats=True)
+    result = audit(deployment, shop=partial(QUEUEING, worker=OneTakesAll))
+    assert [finding.id for finding in result.findings] == ["unfinished:worker"]
+
+
 def test_a_write_that_asks_for_its_job_until_it_is_done_shows_that_the_worker_held_one():
     deployment = flawed("job-dies-in-a-crash", traits=Traits(shape="job", background=True))
     findings, gaps = outcome_of(deployment, "crash:worker")

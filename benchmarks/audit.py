@@ -17,10 +17,12 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.targets import ROOT, checkout_of
+from tests.e2e.journeys.images import applications_image
 
-WITHOUT_CLONES = "647d033a"
-"""The last commit that started every private copy from nothing."""
+PEER = "a6c72713"
+"""Release 0.6.0."""
 SHOP = ROOT / "docs/examples/shop"
+WITH_A_WORKER = ROOT / "tests/e2e/journeys/rq"
 LOAD = ("--journey=orders.yaml", "--openapi=openapi.yaml")
 IMAGES = {"PYTHON_IMAGE": "python:3.13-slim", "POSTGRES_IMAGE": "postgres:17", "REDIS_IMAGE": "redis:7"}
 
@@ -43,13 +45,20 @@ def _result(code: Path, project: Path, words: Sequence[str], **variables: str) -
         return time.monotonic() - began_s, json.loads(printed)
 
 
-def audit_of_the_shop(*words: str) -> Measure:
-    def measure(code: Path) -> tuple[float, str]:
-        took_s, result = _result(code, SHOP, ["audit", *words])
-        findings = " ".join(finding["id"] for finding in result["findings"])
-        return took_s, f"{result['verdict']} {findings}; {len(result['experiments'])} experiments"
+def _audit(code: Path, project: Path, words: Sequence[str], **variables: str) -> tuple[float, str]:
+    took_s, result = _result(code, project, ["audit", *words], **variables)
+    findings = " ".join(finding["id"] for finding in result["findings"])
+    gaps = " ".join(gap["id"] for gap in result["untested"] if gap["blocks"])
+    played = f"{len(result['experiments'])} experiments on {result['copies']} copies"
+    return took_s, f"{result['verdict']} {findings} {gaps}; {played}"
 
-    return measure
+
+def audit_of_the_shop(*words: str) -> Measure:
+    return lambda code: _audit(code, SHOP, words)
+
+
+def audit_with_a_worker(code: Path) -> tuple[float, str]:
+    return _audit(code, WITH_A_WORKER, ["--journey=reports.yaml"], IMAGE=applications_image(), CAREFUL="no")
 
 
 def until_the_first_experiment(code: Path) -> tuple[float, str]:
@@ -74,17 +83,18 @@ CASES: dict[str, Measure] = {
     "four-volumes": until_the_first_experiment,
     "repaired": audit_of_the_shop("compose.yaml", "repaired.yaml", *LOAD),
     "flawed": audit_of_the_shop(*LOAD),
+    "worker": audit_with_a_worker,
 }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)}; by default, all")
-    parser.add_argument("--peer", default=WITHOUT_CLONES, metavar="COMMIT")
+    parser.add_argument("--peer", default=PEER, metavar="COMMIT")
     options = parser.parse_args()
     with checkout_of(options.peer) as earlier:
         for case in options.cases or CASES:
-            for name, code in {options.peer: earlier, "this": ROOT}.items():
+            for name, code in {"this": ROOT, options.peer: earlier}.items():
                 took_s, found = CASES[case](code)
                 print(f"{case:15} {name:9} {took_s:5.0f} s  {found}", flush=True)
 

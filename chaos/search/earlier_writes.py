@@ -14,7 +14,7 @@ from random import Random
 from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
-from chaos.systems.legacy import Setup, source_in_later_runs
+from chaos.systems.earlier_runs import Setup, source_in_later_runs
 from reports.checkers.evidence import Item
 from reports.checkers.workloads.journey import NOT_LOOKED_UP
 from reports.rundir import CheckResult, Operation, RunDir, Verdict, read_history

@@ -16,7 +16,7 @@ from chaos.planning.prepare import Prepared
 from chaos.planning.timing import shifted
 from chaos.search.earlier_writes import of_an_earlier_run, sample_after
 from chaos.search.schedules import schedule_of
-from chaos.systems.legacy import Legacy
+from chaos.systems.earlier_runs import EarlierRuns
 from chaos.systems.system import ExternalSystem
 from reports.run_claims import OF_THE_PLATFORM
 from reports.rundir import Operation, RunDir, Verdict
@@ -76,7 +76,7 @@ class Player:
         """A sample of what those have written."""
         self._messages: list[Operation] = []
         """What the latest has left in a queue."""
-        self._legacy = Legacy()
+        self._earlier_runs = EarlierRuns()
 
     def go_on_after(self, play: Play) -> None:
         """Leave the system as a play has left it, if that has passed and has damaged nothing for good."""
@@ -84,8 +84,8 @@ class Player:
         if self._keeps_data(play.prepared) and play.has_passed and not is_damaged:
             self._is_used = False
             rng = Random(play.prepared.seed)
-            self._earlier = sample_after(play.run, play.verdict, self._earlier, self._legacy.setups, rng)
-            self._messages = [of_an_earlier_run(enqueue, play.run) for enqueue in self._legacy.messages]
+            self._earlier = sample_after(play.run, play.verdict, self._earlier, self._earlier_runs.setups, rng)
+            self._messages = [of_an_earlier_run(enqueue, play.run) for enqueue in self._earlier_runs.messages]
 
     def _keeps_data(self, prepared: Prepared) -> bool:
         """The user's command for a reset runs after every play."""
@@ -106,7 +106,7 @@ class Player:
         if self._is_used:
             self.environment.start_afresh()
             self._is_used, self.age, self._earlier = False, 0, []
-            self._messages, self._legacy = [], Legacy()
+            self._messages, self._earlier_runs = [], EarlierRuns()
         return self.environment.prepare(playbook, seed, self.values)
 
     def play(self, prepared: Prepared, *, may_go_on: bool = False) -> Play:
@@ -119,11 +119,11 @@ class Player:
         stop = StopRequest()
         with signals(stop, at_once=True):
             options = replace(self._options, earlier=[*self._earlier, *self._messages])
-            self._messages, self._legacy.messages = [], []  # they can be read only once
+            self._messages, self._earlier_runs.messages = [], []  # they can be read only once
             game = self.environment.game_day(prepared, options, stop, _ignore, _ignore)
             if may_go_on and self._keeps_data(prepared):
                 assert isinstance(game.system, ExternalSystem)
-                game.system.legacy = self._legacy
+                game.system.earlier_runs = self._earlier_runs
             verdict = game.play()
         play = Play(prepared, game.run, verdict)
         if stop.ended == "interrupted" or stop.hurry.is_set():

@@ -305,7 +305,7 @@ class Result(msgspec.Struct, kw_only=True):
             yield Claim(as_id(f"fault:{kind}"), "untested", f"no {kind} has hit the application's traffic")
         if self.undrawn:
             why = f"no schedule has played {shortened(self.undrawn)}; go on with --resume"
-            yield Claim("tour", "untested", why, stopped=is_stopped)
+            yield Claim("tour", "untested", why, excluded=True)  # by --for, as an audit's --budget leaves some out
         for kind, what in coverage.never_played():
             if kind in coverage.faults:
                 yield Claim(as_id(f"fault:{kind} of {what}"), "untested", "it was always left out", excluded=True)

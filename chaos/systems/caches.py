@@ -14,9 +14,9 @@ from chaos.systems.file import TargetFile
 from loadgen.clients import SHIPPED
 from reports.rundir.records import Cache
 
-LABEL = "blackstart.cache"
+CACHE_LABEL = "blackstart.cache"
 KINDS = ("redis", "memcached")
-UNLESS_NONE = f'if it is no cache, label it {LABEL}: "false"'
+UNLESS_NONE = f'if it is no cache, label it {CACHE_LABEL}: "false"'
 USE_A_JOURNEY = "use a journey, since the writes of a locustfile are read only once"
 
 
@@ -27,7 +27,7 @@ def kind_of(image: str) -> str:
 
 
 def is_cache(name: str, images: Iterable[str], labels: Mapping[str, str]) -> bool:
-    if label := labels.get(LABEL):
+    if label := labels.get(CACHE_LABEL):
         return label.lower() == "true"
     return "cache" in name.lower() or any(map(kind_of, [name, *images]))
 

@@ -27,8 +27,8 @@ from chaos.machines.errors import RuntimeFailed
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec
 from chaos.playbook.questions import ADDRESS
+from chaos.systems.earlier_runs import Setup, source_in_later_runs
 from chaos.systems.file import OwnLoad
-from chaos.systems.legacy import Setup, source_in_later_runs
 from chaos.systems.load import LOOK_S, NOTHING_READ, CustomLoad, Launch
 from chaos.systems.troubles import LoadFails
 from loadgen.journey import driver, file
@@ -201,8 +201,8 @@ class JourneyLoad(CustomLoad):
         if self._may_lose_accounts and self._set_up_again(writes, check):
             writes = writes_in(read_history(self._history)[0])
         self._orders = msgspec.structs.replace(self._orders, may_repeat_work=self.may_repeat_work)
-        if self.legacy is not None:
-            self._share_setups(self.legacy.setups, {written.terms.source for written in writes})
+        if self.earlier_runs is not None:
+            self._share_setups(self.earlier_runs.setups, {written.terms.source for written in writes})
             if self._on_copy:  # it is thrown away, so nothing needs cleaning up
                 writes = [it._replace(terms=msgspec.structs.replace(it.terms, deleted=False)) for it in writes]
         (self._directory / driver.WRITES).write_bytes(msgspec.json.encode(writes))

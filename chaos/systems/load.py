@@ -38,8 +38,8 @@ from chaos.machines.errors import RuntimeFailed, tail
 from chaos.machines.linux import for_each
 from chaos.planning.prepare import Prepared
 from chaos.playbook.model import CanarySpec, LoadSpec
+from chaos.systems.earlier_runs import EarlierRuns
 from chaos.systems.file import OwnLoad
-from chaos.systems.legacy import Legacy
 from chaos.systems.surges import curve_of
 from loadgen import urls
 from loadgen.clients.base import PASSWORD_VARIABLE
@@ -154,7 +154,7 @@ class CustomLoad:
         self.leaders: Callable[[], Collection[str]] = tuple
         """The nodes that lead now."""
         self._leader = ""
-        self.legacy: Legacy | None = None
+        self.earlier_runs: EarlierRuns | None = None
         """Set if a later run may read this one's writes again."""
         self._password = os.environ.get(PASSWORD_VARIABLE, "") if password is None else password
         KNOWN.add([self._password])
@@ -362,8 +362,8 @@ class CustomLoad:
         if not self._orders.client or self.in_vain():
             return {**NOTHING_READ, "problems": []}
         swept = self._read_finally(limit_s, check)
-        if self.legacy is not None and form_of(self._orders.promises) == "queue" and not swept["problems"]:
-            self.legacy.messages = self._leave_messages(limit_s, check)
+        if self.earlier_runs is not None and form_of(self._orders.promises) == "queue" and not swept["problems"]:
+            self.earlier_runs.messages = self._leave_messages(limit_s, check)
         return swept
 
     def _leave_messages(self, limit_s: float, check: Callable[[], None]) -> list[Operation]:

@@ -36,10 +36,10 @@ from chaos.planning.prepare import Prepared
 from chaos.systems.aftermath import PATIENCE, recovered, still_failing
 from chaos.systems.alerts import servers_of
 from chaos.systems.crowds import WithCrowds
+from chaos.systems.earlier_runs import EarlierRuns
 from chaos.systems.file import TargetFile
 from chaos.systems.health import UNASKED, TargetHealth, probe_target
 from chaos.systems.journeys import JourneyLoad
-from chaos.systems.legacy import Legacy
 from chaos.systems.load import CustomLoad
 from chaos.systems.locks import refuse_taken
 from chaos.systems.locustfile import LocustLoad
@@ -114,7 +114,7 @@ class ExternalSystem(InstrumentedSystem):
         """Cleared for a private copy on which the faults strike nothing that has a part in a job."""
         self.rehearsals: dict[str, JudgingProcedure] = {}
         """Set for a private copy, by the kind of action."""
-        self.legacy: Legacy | None = None
+        self.earlier_runs: EarlierRuns | None = None
         """Set by a search whose next game day may meet this one's data."""
         self._password = password
         self._secrets = secrets
@@ -176,7 +176,7 @@ class ExternalSystem(InstrumentedSystem):
         load = self._load = self._new_load()
         self._closing.callback(load.close)
         load.leaders = health.leaders
-        load.legacy = self.legacy
+        load.earlier_runs = self.earlier_runs
         for rehearsal in self.rehearsals.values():
             rehearsal.join(self.records, self.stop)
             health.ending(self.nodes)

@@ -12,8 +12,9 @@ from chaos.audit.copy.container import Container
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
-from chaos.audit.model.purposes import CACHE_LABEL, purpose_of
+from chaos.audit.model.purposes import purpose_of
 from chaos.machines.agent.host import HostError
+from chaos.systems.caches import CACHE_LABEL
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import TABLE, Login, StoreClient, Usage
 from loadgen.plugin import load_client

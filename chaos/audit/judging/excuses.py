@@ -16,8 +16,8 @@ from chaos.audit.judging.observation import Host, Observation
 from chaos.audit.judging.routes import Waiting
 from chaos.audit.judging.suspects import FACTS, OF_DATA, TIMED, Suspect
 from chaos.audit.model.layout import Store
-from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.effects import LIMITS
+from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
 from reports.harm.baseline import Tally
 from reports.harm.course import State

@@ -11,8 +11,8 @@ from chaos.audit.copy.container import Container
 from chaos.audit.judging.ending import Symptom
 from chaos.audit.judging.errors import is_redirect
 from chaos.audit.model.layout import Layout
-from chaos.audit.model.purposes import CACHE_LABEL
 from chaos.audit.planning.series import OF_THE_DISK, RECREATE, SILENT, UNREACHABLE, Experiment
+from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
 from reports.audit.result import WITHOUT_FAULT
 from reports.rundir.logs import COLOUR, shape_of

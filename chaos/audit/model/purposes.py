@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from blackstart._shared.phrases import counted, shortened
+from chaos.systems.caches import CACHE_LABEL
 from loadgen.clients.base import Persistence, StoreClient, Usage
-
-CACHE_LABEL = "blackstart.cache"
 
 
 class Purpose(NamedTuple):

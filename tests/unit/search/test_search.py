@@ -25,9 +25,9 @@ from chaos.search.record import Record, coverage_of, read_record
 from chaos.search.schedules import NO_LIMIT, Playbooks, schedule_of
 from chaos.search.search import Search
 from chaos.search.strengthening import Limits
+from chaos.systems.earlier_runs import EarlierRuns
 from chaos.systems.exploring import Exploring
 from chaos.systems.file import OwnLoad
-from chaos.systems.legacy import Legacy
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, Plan, RunDir, Verdict
 
 NODES = [NodeRef(f"m{n}", "member", f"m{n}", "") for n in (1, 2, 3)]
@@ -52,7 +52,7 @@ class Pretender(Player):
         self.environment = SimpleNamespace(starts_afresh=starts_afresh)
         self.directory, self.judge = directory, judge
         self.schedules, self.ages, self.controls = [], [], []
-        self._is_used, self.age, self._earlier, self._legacy = False, 0, [], Legacy()
+        self._is_used, self.age, self._earlier, self._earlier_runs = False, 0, [], EarlierRuns()
 
     def prepare(self, playbook, seed):
         if self._is_used:
@@ -459,7 +459,7 @@ def test_a_failover_that_was_never_seen_is_a_gap(tmp_path, monkeypatch):
         search(tmp_path, stopping_at(2, lambda schedule: "passed"), Record(targets_digest="", seed=1))
     record = read_record(tmp_path)
     record.conclude([], None)
-    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:tour", "untested:failover:member"]
+    assert [claim.label for claim in record.claims if claim.blocks] == ["untested:failover:member"]
 
 
 @pytest.mark.parametrize(("kind", "controls_s"), [("failover", 0), ("durability", 120)])
@@ -546,7 +546,7 @@ def test_a_kind_of_fault_that_never_hit_the_application_is_a_gap(played, verdict
 
 
 @pytest.mark.parametrize(("plays", "is_left_out", "gaps"), [(3, False, ["tour"]), (9, False, []), (9, True, ["tour"])])
-def test_a_search_passes_only_once_each_fault_has_had_each_aim(tmp_path, monkeypatch, plays, is_left_out, gaps):
+def test_a_verdict_says_unless_each_fault_has_had_each_aim(tmp_path, monkeypatch, plays, is_left_out, gaps):
     def without_cut_followers(play):
         coverage = coverage_of(play)
         if coverage.faults.get("partition", {}).pop("follower of member", 0):
@@ -559,7 +559,7 @@ def test_a_search_passes_only_once_each_fault_has_had_each_aim(tmp_path, monkeyp
         search(tmp_path, stopping_at(plays, lambda schedule: "passed"), Record(targets_digest="", seed=1))
     record = read_record(tmp_path)
     record.conclude([], None)
-    assert [claim.id for claim in record.claims if claim.blocks] == gaps
+    assert [claim.id for claim in record.claims if claim.id == "tour"] == gaps
 
 
 def paused_once():

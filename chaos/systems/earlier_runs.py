@@ -18,8 +18,8 @@ class Setup(NamedTuple):
 
 
 @dataclass
-class Legacy:
-    """The part of it that no history has. It stays in memory, because a setup may capture a token."""
+class EarlierRuns:
+    """What they have left that no history has. It stays in memory, because a setup may capture a token."""
 
     setups: dict[str, Setup] = field(default_factory=dict)
     """By :func:`source_in_later_runs`, the oldest first."""

@@ -19,6 +19,7 @@ import msgspec
 from blackstart._shared.aws import partition_hash
 from blackstart._shared.phrases import distinct
 from blackstart.history import NEVER_NS
+from reports.harm.work import is_work
 from reports.rundir import (
     Availability,
     Event,
@@ -164,6 +165,7 @@ def summarise(operations: Sequence[Operation], skipped: int) -> LoadSummary:
         acknowledged_writes=sum(1 for o in operations if o.outcome == "ok" and o.op in CHANGES),
         failed=len(operations) - good - unknown,
         timed_out=sum(1 for operation in operations if _timed_out(operation)),
+        overdue=sum(1 for operation in operations if operation.outcome == "fail" and is_work(operation.key)),
         unknown=unknown,
         skipped=skipped,
         offered_per_second=round((len(operations) + skipped) / duration_s, 1),

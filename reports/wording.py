@@ -554,10 +554,11 @@ def excuses(verdict: Verdict) -> list[str]:
 def failures(verdict: Verdict) -> str:
     """The load's unsuccessful operations by outcome; empty if there were none."""
     load = verdict.load
-    refused = load.failed - load.timed_out
+    refused = load.failed - load.timed_out - load.overdue
     outcomes = (
         (refused, counted(refused, "was", "were") + " refused"),
         (load.timed_out, f"{load.timed_out:,} timed out"),
+        (load.overdue, counted(load.overdue, "was", "were") + " overdue work"),
         (load.unknown, f"{load.unknown:,} {'failed' if has_routes(verdict) else 'got no clear answer'}"),
         (load.skipped, counted(load.skipped, "more was", "more were") + " never sent"),
     )

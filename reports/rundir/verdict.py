@@ -36,6 +36,8 @@ class LoadSummary(msgspec.Struct, kw_only=True, frozen=True):
     failed: int = 0
     timed_out: int = 0
     """Those of ``failed`` that were not refused: their connection timed out before anything was sent."""
+    overdue: int = 0
+    """Those of ``failed`` that stand for work in the background that was not done in time."""
     unknown: int = 0
     skipped: int = 0
     offered_per_second: float | None = None

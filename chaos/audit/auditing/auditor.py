@@ -315,6 +315,7 @@ class Auditor:
     def _play(self, experiment: Experiment, recovery_s: float) -> list[Analysis]:
         """Play on a copy that works; if that proves nothing, once more, and then on a new one. Returns what counts."""
         excused: list[Excused] = []
+        why_replaced = ""
         for attempt in range(3):
             follows_writes = self._unverified
             *earlier, analysis = self._play_undisturbed(experiment, recovery_s)
@@ -332,10 +333,11 @@ class Auditor:
                 break
             self._runner.sandbox.say(f"this run of {experiment.name} proved nothing: {analysis.trouble}")
             if attempt == 1 and not (analysis.is_refused or analysis.seen.is_first):
-                # An earlier fault may have had a late effect, which a new copy hides.
-                why = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
-                with self._turns.result:
-                    self._result.untested.append(Untested(f"untested:before:{experiment.name}", why, blocks=True))
+                why_replaced = f"the copy had to be replaced for {experiment.name}: {analysis.trouble}"
+        if why_replaced and not analysis.trouble:
+            # An earlier fault may have had a late effect, which the new copy hides.
+            with self._turns.result:
+                self._result.untested.append(Untested(f"untested:before:{experiment.name}", why_replaced, blocks=True))
         analysis.excused = excused
         return [*earlier, analysis]
 

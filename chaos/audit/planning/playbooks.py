@@ -22,7 +22,7 @@ PROJECT_VARIABLE = "BLACKSTART_PROJECT"
 SLOWING = "slowing"
 """The action that slows a disk before a power cut. That cut ends it before it can be confirmed."""
 STALL, STALL_S = "stall", 2.0
-"""The action that keeps a worker in a job until it is struck. A kill would seldom meet one that takes milliseconds."""
+"""The action that keeps jobs in a worker or a queue until that is struck. A kill seldom meets one of milliseconds."""
 BRIEF_S, BEFORE_S, AFTER_S, BASELINE_S = 3.0, 2.5, 3.0, 6.0
 DELAY_S = 0.3
 REFILLING_S, REFILL_EVERY_S = 12.0, 0.02
@@ -43,6 +43,8 @@ journey's values are more than a block of 4 KiB."""
 WRITABLE = "writable"
 
 Document = dict[str, Any]
+Stall = tuple[Document, Document]
+"""The targets and the fault that hold up jobs."""
 
 
 def target_file(experiment: Experiment, layout: Layout, timeout_s: float) -> Document:
@@ -252,19 +254,29 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         method.insert(0, _action(SLOWING, "slow-disk", "victim") | {"for": BEFORE_S + BRIEF_S, "with": {"lag": 0.4}})
     if stall := _stall(experiment, layout):
         targets["stalled"], stalling = stall
-        target["mode"] = "all"  # any replica may be the one that holds a job
-        action |= {"at": STALL_S, "for": action["for"] - STALL_S}  # jobs wait no longer than without the stall
+        action["at"] = STALL_S
         method.insert(0, _action(STALL, "", "stalled") | stalling | {"for": STALL_S + 0.5})
+    if stall and experiment.service in layout.workers:
+        target["mode"] = "all"  # any replica may be the one that holds a job
+        action["for"] -= STALL_S  # jobs wait no longer than without the stall
     if experiment.restarts:
         method.append(_action("restart", "restart", "victim") | {"at": action["for"] + BRIEF_S, "for": 1.0})
     return targets, method
 
 
-def _stall(experiment: Experiment, layout: Layout) -> tuple[Document, Document] | None:
-    """The targets and the fault that hold up the jobs of a worker that is to end, if a journey awaits them."""
-    worker = experiment.service
-    if experiment.fault not in ("crash", "restart") or experiment.alerts or worker not in layout.awaited_workers:
+def _stall(experiment: Experiment, layout: Layout) -> Stall | None:
+    """For a worker or a queue that is to end, if a journey awaits its jobs."""
+    if experiment.fault not in ("crash", "restart") or experiment.alerts:
         return None
+    if experiment.service in layout.awaited_workers:
+        return _stall_of_a_worker(experiment.service, layout)
+    takers = {worker for worker, queue in layout.consumers | layout.pollers if queue == experiment.service}
+    if workers := takers & layout.awaited_workers & layout.writing_workers():
+        return {"select": [f"role={role_of(name)}" for name in sorted(workers)]}, {"action": "pause"}
+    return None
+
+
+def _stall_of_a_worker(worker: str, layout: Layout) -> Stall | None:
     queues = {name for caller, name in layout.consumers | layout.pollers if caller == worker}
     called = {name for caller, name in layout.write_links if caller == worker}
     if not called:

@@ -172,7 +172,7 @@ def _why_it_proves_nothing(game: GameDay, verdict: Verdict, evidence: Evidence) 
         return "the history of the load is damaged"
     begun_s = _times(evidence.events, event="fault", state="injecting")
     if any(fault.name == STALL for fault in verdict.faults) and not was_work_waiting(evidence.history, max(begun_s)):
-        return "the worker held no job of a journey when it was struck; give a --journey that awaits its work"
+        return "it held no job of a journey when it was struck; give a --journey that awaits its work"
     return ""
 
 

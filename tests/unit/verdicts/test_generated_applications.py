@@ -17,7 +17,7 @@ from tests.helpers.in_process.verdicts import RANK
 pytestmark = [pytest.mark.long, pytest.mark.deterministic]
 RESERVATIONS = {"loses": "cache", "drops": "cache", "doubles": "duplicates"}
 """By flaw, what a pass must say that it could not see."""
-TRUE_GAPS = ["untested:writes:queue", "untested:crash:mailer", "untested:before:crash:mailer", "untested:jobs:worker"]
+TRUE_GAPS = ["untested:writes:queue", "untested:crash:mailer", "untested:jobs:worker"]
 """No client counts what the queue loses, and no journey awaits the mailer, or a worker that only polls."""
 BATCH = 25
 FURTHER = [pytest.param(first, marks=[pytest.mark.slow, pytest.mark.repeat]) for first in range(100, 2000, BATCH)]

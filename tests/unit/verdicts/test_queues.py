@@ -12,7 +12,7 @@ from chaos.systems.troubles import Cause
 from tests.helpers.applications.application import Traits
 from tests.helpers.applications.deployment import FLAWS, Deployment, with_flaw
 from tests.helpers.applications.programs import Database
-from tests.helpers.applications.queues import QUEUEING, QueueWorker, WithQueue
+from tests.helpers.applications.queues import QUEUEING, Queue, QueueWorker, WithQueue
 from tests.helpers.applications.whole import audit, game_day
 from tests.helpers.memory.engine import NoAnswer
 
@@ -113,6 +113,18 @@ def test_the_replica_that_holds_the_jobs_is_struck(busy_replica):
     assert [finding.id for finding in result.findings] == ["unfinished:worker"]
 
 
+class ForgetfulQueue(Queue):
+    def __init__(self, container, shop, release):
+        super().__init__(container, shop, release)
+        shop.application.queues["worker"].clear()
+
+
+@pytest.mark.parametrize(("queue", "labels"), [(Queue, []), (ForgetfulQueue, ["loss:queue"])])
+def test_a_queue_is_struck_while_it_holds_jobs(queue, labels):
+    result = audit(HASTY.careful(), only=["crash:queue"], shop=partial(QUEUEING, kafka=queue))
+    assert ([finding.id for finding in result.findings], len(result.experiments)) == (labels, 1)
+
+
 def test_a_write_that_asks_for_its_job_until_it_is_done_shows_that_the_worker_held_one():
     deployment = flawed("job-dies-in-a-crash", traits=Traits(shape="job", background=True))
     findings, gaps = outcome_of(deployment, "crash:worker")
@@ -172,6 +184,7 @@ def test_a_player_who_leaves_the_worker_dead_fails():
     assert (verdict.verdict, verdict.incident.mitigated_s, verdict.incident.harmed_routes) == ("failed", None, [WORK])
     assert (verdict.incident.lost_writes, verdict.incident.late_writes > 100) == (0, True)
     assert {check.name: check.result for check in verdict.checks}["journey"] == "failed"
+    assert verdict.load.overdue == verdict.load.failed > 0
 
 
 def test_late_work_is_the_harm_of_a_drill_whose_players_start_the_worker():

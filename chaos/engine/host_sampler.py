@@ -154,7 +154,8 @@ class CpuAccounting:
 
     def _read(self, pid: int, name: str) -> bytes:
         try:
-            return (self._proc / str(pid) / name).read_bytes()
+            with open(f"{self._proc}/{pid}/{name}", "rb") as file:  # to make a Path takes longer than to read it
+                return file.read()
         except OSError:
             return b""  # it has ended
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterable
+from functools import lru_cache
 from pathlib import Path
 
 CGROUPS = Path("/sys/fs/cgroup")
@@ -40,20 +41,17 @@ class RunDelay:
     def _delays_of(self, pid: int) -> dict[str, int]:
         delays_ns = {}
         with contextlib.suppress(OSError):  # it has ended
-            for thread in os.listdir(self._proc / str(pid) / "task"):
+            for thread in os.listdir(f"{self._proc}/{pid}/task"):
                 with contextlib.suppress(OSError), open(f"{self._proc}/{pid}/task/{thread}/schedstat", "rb") as file:
                     delays_ns[thread] = int(file.read().split()[1])
         return delays_ns
 
     def _groups_of(self, pid: int) -> list[Path]:
         """The control groups whose quota holds for a process: its own, and those above it."""
-        paths: dict[str, str] = {}
-        with contextlib.suppress(OSError):
-            for line in (self._proc / str(pid) / "cgroup").read_text().splitlines():
-                _, controllers, path = line.split(":", 2)
-                paths |= dict.fromkeys(controllers.split(","), path.lstrip("/"))
-        own = self._cgroups / "cpu" / paths["cpu"] if "cpu" in paths else self._cgroups / paths.get("", "")
-        return [group for group in (own, *own.parents) if group.is_relative_to(self._cgroups)]
+        membership = ""
+        with contextlib.suppress(OSError), open(f"{self._proc}/{pid}/cgroup") as file:
+            membership = file.read()
+        return _groups_in(membership, self._cgroups)
 
     def _throttled(self, group: Path) -> int:
         """How often a group has used up its quota."""
@@ -63,3 +61,13 @@ class RunDelay:
                 figures = dict(line.split() for line in (group / "cpu.stat").read_text().splitlines())
             self._throttlings[group] = int(figures.get("nr_throttled", 0))
         return self._throttlings[group]
+
+
+@lru_cache(maxsize=1024)  # each run asks for each process every second
+def _groups_in(membership: str, cgroups: Path) -> list[Path]:
+    paths: dict[str, str] = {}
+    for line in membership.splitlines():
+        _, controllers, path = line.split(":", 2)
+        paths |= dict.fromkeys(controllers.split(","), path.lstrip("/"))
+    own = cgroups / "cpu" / paths["cpu"] if "cpu" in paths else cgroups / paths.get("", "")
+    return [group for group in (own, *own.parents) if group.is_relative_to(cgroups)]

@@ -210,8 +210,8 @@ STEPS = {
         Step(
             "workers",
             10,
-            slow("tests/e2e/journeys/test_workers.py"),
-            "loadgen/journey/backlogs.py reports/harm/work.py",
+            slow("-n 2 tests/e2e/journeys/test_workers.py"),
+            "loadgen/journey/backlogs.py reports/harm/work.py tests/e2e/journeys/rq",
         ),
         Step(
             "alerts",

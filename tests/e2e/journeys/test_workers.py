@@ -1,5 +1,6 @@
 """An audit finds out whether a real worker loses the job that it holds."""
 
+import re
 import shutil
 from pathlib import Path
 
@@ -17,21 +18,24 @@ pytestmark = [
 HERE = Path(__file__).parent
 
 
-@pytest.fixture
-def quick_celery(rabbitmq_image, project, monkeypatch):
-    """A project that has not been started, whose jobs take 15 ms."""
-    shutil.copytree(HERE / "celery", project.folder, dirs_exist_ok=True)
-    for name, value in {"CAREFUL": "yes", "RABBITMQ_IMAGE": rabbitmq_image, "JOB_S": "0.015"}.items():
+@pytest.mark.parametrize(
+    ("queue", "careful", "within", "expected"),
+    [
+        ("rq", "yes", "90s", []),  # RQ takes a minute to call a job abandoned
+        ("rq", "no", "25s", ["unfinished:worker"]),
+        ("celery", "yes", "25s", []),
+        ("celery", "no", "25s", ["unfinished:worker"]),
+    ],
+)
+def test_an_audit_kills_a_worker_within_a_job_of_15_ms(
+    project, images, rabbitmq_image, monkeypatch, queue, careful, within, expected
+):
+    shutil.copytree(HERE / queue, project.folder, dirs_exist_ok=True)
+    for name, value in (images | {"RABBITMQ_IMAGE": rabbitmq_image, "CAREFUL": careful, "JOB_S": "0.015"}).items():
         monkeypatch.setenv(name, value)
-    journey = project.folder / "invoices.yaml"
-    journey.write_text(journey.read_text().replace("90s", "25s"))
-    return project
-
-
-@pytest.mark.parametrize(("careful", "expected"), [("no", ["unfinished:worker"]), ("yes", [])])
-def test_an_audit_kills_celery_within_a_job(quick_celery, monkeypatch, careful, expected):
-    monkeypatch.setenv("CAREFUL", careful)
-    words = "audit", "--journey=invoices.yaml", "--only=crash:worker", "--json"
-    _, result = quick_celery.blackstart.call(*words, timeout_s=900)
-    assert [finding["id"] for finding in result["findings"]] == expected, quick_celery.blackstart.said()
+    journey = project.folder / {"rq": "reports.yaml", "celery": "invoices.yaml"}[queue]
+    journey.write_text(re.sub(r"within: \w+", f"within: {within}", journey.read_text()))
+    words = "audit", f"--journey={journey.name}", "--only=crash:worker", "--json"
+    _, result = project.blackstart.call(*words, timeout_s=900)
+    assert [finding["id"] for finding in result["findings"]] == expected, project.blackstart.said()
     assert [experiment["name"] for experiment in result["experiments"]] == ["crash:worker"]

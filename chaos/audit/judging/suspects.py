@@ -10,6 +10,7 @@ from blackstart._shared.phrases import shortened
 from chaos.audit.judging.ending import Symptom
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout
+from chaos.audit.model.stores import client_of
 from chaos.audit.planning.series import UNREACHABLE, Experiment
 from reports.audit.result import WITHOUT_FAULT, one_of
 from reports.checkers.application_writes import fates_in_words
@@ -118,10 +119,20 @@ def _dropping_workers(findings: Sequence[Finding], experiment: Experiment, layou
         return set()
     callers = layout.writing_workers(struck)
     if any((worker, struck) in layout.consumers | layout.pollers for worker in callers):
-        return set()  # it is their queue
+        # It is their queue. What was confirmed while it was down, its caller may never have handed on.
+        were_queued = all(finding["invoked_s"] < struck_s for finding in findings)
+        return callers if were_queued and _keeps_every_write(struck, layout) else set()
     # What was confirmed while a store was down, that store never had.
     came_later = any(finding["invoked_s"] >= struck_s for finding in findings)
     return callers if came_later or experiment.fault in UNREACHABLE else set()
+
+
+def _keeps_every_write(name: str, layout: Layout) -> bool:
+    """By its settings, which the audit's own writes put to the test. A broker keeps only what its sender asks it to."""
+    store = layout.store_of(name)
+    if store is None or not layout.has_client(name):
+        return False
+    return not (store.persistence.unsafe or client_of(store.kind).is_queue)
 
 
 def may_hide_a_loss(suspect: Suspect, experiment: Experiment, layout: Layout, seen: Observation) -> bool:

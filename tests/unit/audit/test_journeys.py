@@ -92,6 +92,22 @@ def test_jobs_that_may_still_wait_for_a_silent_store_need_a_timeout(fault, may_w
     assert ("timeout" in result.findings[0].remedy) is may_wait
 
 
+@pytest.mark.parametrize(
+    ("kind", "unsafe", "struck_s", "label"),
+    [
+        ("redis", (), 2.0, "unfinished:worker:after:queue"),
+        ("redis", (), 0.5, "loss:queue"),
+        ("redis", ("appendonly=no",), 2.0, "loss:queue"),
+        ("rabbitmq", (), 2.0, "loss:queue"),
+    ],
+)
+def test_a_queue_that_keeps_every_write_is_not_blamed_for_jobs_that_it_had(kind, unsafe, struck_s, label):
+    layout = with_workers("worker")
+    layout.services["queue"] = Service(store=Store(kind, False, "/data", {}, persistence=Persistence(unsafe=unsafe)))
+    play = replace(showing("never-finished"), struck_s=struck_s)
+    assert [finding.id for finding in audited(Experiment("crash", "queue"), play, layout=layout).findings] == [label]
+
+
 def test_a_queue_is_not_named_alone_for_jobs_that_its_worker_may_have_dropped():
     result = audited(Experiment("crash", "queue"), showing("never-finished"), layout=with_workers("worker"))
     assert "queue or worker" in result.findings[0].what

@@ -12,7 +12,7 @@ from blackstart._shared.phrases import listed
 from blackstart.errors import Interrupted
 from blackstart.excuses import Excused
 from chaos.audit.auditing.rehearsing import examine
-from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.auditing.scheduler import Quiet, Turns
 from chaos.audit.data.store_discovery import connect
 from chaos.audit.judging import excuses
 from chaos.audit.judging.alerts import add_grade
@@ -28,7 +28,7 @@ from chaos.audit.judging.records import (
     with_enough_writes,
     without_a_list,
 )
-from chaos.audit.judging.suspects import Suspect, loss_id
+from chaos.audit.judging.suspects import OF_REQUESTS, Suspect, loss_id
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S, duration_s
@@ -83,8 +83,8 @@ class Auditor:
         self._recovery_s = recovery_s
         self._found = found
         self._turns = turns
-        self._alone = False
-        """Whether the present experiment has the machine to itself."""
+        self._quiet = Quiet.NEVER
+        """That of the present experiment."""
         self._until_s = math.inf
         """When the time for the present experiment ends, beside the budget."""
         self._unverified = False
@@ -106,7 +106,7 @@ class Auditor:
             self._examine_rehearsal(experiment)
             return None
         began_s = boot_s()
-        self._alone, self._until_s = False, math.inf
+        self._quiet, self._until_s = Quiet.NEVER, math.inf
         examined = Examined(self._play_first(experiment))
         with self._reporting(examined, began_s):
             self._cut_often_enough(experiment, examined.plays)
@@ -119,7 +119,7 @@ class Auditor:
     def close_gaps(self, examined: Examined, until_s: float) -> None:
         """Add further plays that end by a time, as long as one could close a gap."""
         plays, name = examined.plays, examined.plays[0].experiment.name
-        self._alone, self._until_s = False, until_s
+        self._quiet, self._until_s = Quiet.NEVER, until_s
         with self._reporting(examined, boot_s()):
             while (further := self._further_play(examined)) and self._has_time_for(further.experiment):
                 self._runner.sandbox.say(f"playing {name} again: {further.why}")
@@ -217,7 +217,7 @@ class Auditor:
         began = boot_s()
         if experiment != UPGRADE_EXPERIMENT:  # which starts the copy afresh by itself
             self.repair(experiment)
-        with self._turns.take(alone=experiment == SURGE_EXPERIMENT):
+        with self._turns.take(Quiet.THROUGHOUT if experiment == SURGE_EXPERIMENT else Quiet.NEVER):
             examination = examine(self._runner, experiment, self._recovery_s)
         self._runner.spoil()
         with self._turns.result:
@@ -344,18 +344,19 @@ class Auditor:
     def _play_undisturbed(self, experiment: Experiment, recovery_s: float) -> list[Analysis]:
         """Play once; and if the other copies may have caused what that shows, once more without them."""
         analysis = self._play_once(experiment, recovery_s)
-        if self._alone or not self._turns.are_shared:
+        if self._quiet is Quiet.THROUGHOUT or not self._turns.are_shared:
             return [analysis]
         if analysis.trouble or (analysis.doubt and not analysis.suspects):
-            self._alone = analysis.seen.host.crowded
+            self._quiet = Quiet.THROUGHOUT if analysis.seen.host.crowded else self._quiet
             return [analysis]
         suspects = [record.best.suspect for record in self._new_suspects([analysis])]
-        if not excuses.may_be_a_neighbours(suspects, analysis.seen):
+        needed = Quiet.UNDER_LOAD if all(suspect.kind in OF_REQUESTS for suspect in suspects) else Quiet.THROUGHOUT
+        if needed is self._quiet or not excuses.may_be_a_neighbours(suspects, analysis.seen):
             return [analysis]
         if not self._turns.has_time():
             analysis.trouble = f"--budget has ended before it could be played without other copies. {suspects[0].what}"
             return [analysis]
-        self._alone = True
+        self._quiet = needed
         self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
         again = self._play_once(experiment, recovery_s)
         repeated = {suspect.id for suspect in again.suspects}
@@ -376,7 +377,7 @@ class Auditor:
     def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
         if self.repair(experiment):
             self._runner.sandbox.say(f"playing {experiment.name} on the new copy")
-        with self._turns.take(alone=self._alone) as set_busy:
+        with self._turns.take(self._quiet) as set_busy:
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, set_busy=set_busy))
         if analysis.suspects:
             self._runner.add_log_files(analysis.seen)

@@ -6,10 +6,21 @@ import math
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from enum import Enum, auto
 from functools import partial
 
 from blackstart._shared import timekeeping
 from reports.rundir.clock import boot_s
+
+
+class Quiet(Enum):
+    """For how much of its turn a private copy needs the machine to itself."""
+
+    NEVER = auto()
+    UNDER_LOAD = auto()
+    """Others may go on waiting meanwhile, and begin once it only waits."""
+    THROUGHOUT = auto()
+    """Also while it waits for its workers. Those of another copy that waits may still be busy."""
 
 
 class Turns:
@@ -27,38 +38,44 @@ class Turns:
         self.result = threading.RLock()
         """Held while the audit's result is read or changed."""
         self._changed = timekeeping.condition()
-        self._is_busy: dict[object, bool] = {}
-        """For each turn that has begun."""
-        self._wanting_quiet = 0
+        self._playing: set[object] = set()
+        self._busy: set[object] = set()
+        self._wanting_quiet: set[object] = set()
 
     def has_time(self) -> bool:
         """Whether the user's budget allows another play."""
         return boot_s() < self._deadline
 
     @contextmanager
-    def take(self, *, alone: bool = False) -> Iterator[Callable[[bool], None]]:
+    def take(self, quiet: Quiet = Quiet.NEVER) -> Iterator[Callable[[bool], None]]:
         """Yields a function by which the copy says whether it needs the processors, as it does at first."""
         turn = object()
         with self._changed:
-            if alone:
-                self._wanting_quiet += 1
-                self._changed.wait_for(lambda: not self._is_busy)
+            if quiet is Quiet.NEVER:
+                self._changed.wait_for(lambda: not self._wanting_quiet and len(self._busy) < self._busy_max)
             else:
-                self._changed.wait_for(self._has_room)
-            self._is_busy[turn] = True
+                self._wanting_quiet.add(turn)
+                others = self._busy if quiet is Quiet.UNDER_LOAD else self._playing
+                self._changed.wait_for(lambda: not others)
+            self._playing.add(turn)
+            self._busy.add(turn)
         try:
-            yield partial(self._set_busy, turn)
+            yield _ignore if quiet is Quiet.THROUGHOUT else partial(self._set_busy, turn)
         finally:
             with self._changed:
-                del self._is_busy[turn]
-                if alone:
-                    self._wanting_quiet -= 1
-                self._changed.notify_all()
-
-    def _has_room(self) -> bool:
-        return not self._wanting_quiet and sum(self._is_busy.values()) < self._busy_max
+                self._playing.remove(turn)
+                self._set_busy(turn, is_busy=False)
 
     def _set_busy(self, turn: object, is_busy: bool) -> None:
         with self._changed:
-            self._is_busy[turn] = is_busy
-            self._changed.notify_all()
+            if is_busy:
+                self._changed.wait_for(lambda: self._wanting_quiet.isdisjoint(self._busy))
+                self._busy.add(turn)
+            else:
+                self._busy.discard(turn)
+                self._wanting_quiet.discard(turn)
+                self._changed.notify_all()
+
+
+def _ignore(is_busy: bool) -> None:
+    pass

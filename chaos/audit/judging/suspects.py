@@ -24,6 +24,8 @@ FACTS = ("loss", "unfinished", "corrupt", "ephemeral", "duplicate", "invariant",
 """The kinds of which one conclusive sighting is a finding. The others depend on timing, and must be seen twice."""
 TIMED = ("overload", "late")
 """The kinds that a neighbour can cause even if it leaves some processor time."""
+OF_REQUESTS = ("hang", "cache", "recovery", "overload")
+"""The kinds that are decided when the load ends."""
 OF_DATA = ("loss", "unfinished", "duplicate", "corrupt", "ephemeral", "invariant")
 """The kinds that no neighbour excuses."""
 KIND_OF_FATE = {LOST: "loss", NEVER_FINISHED: "loss", DUPLICATED: "duplicate", LATE: "late"}

@@ -10,7 +10,7 @@ import pytest
 from blackstart.errors import Deviation
 from chaos.audit.auditing.copies import Copies, fit_of
 from chaos.audit.auditing.queue import Estimates, Queue
-from chaos.audit.auditing.scheduler import Turns
+from chaos.audit.auditing.scheduler import Quiet, Turns
 from chaos.audit.planning.gaps import of_budget
 from chaos.audit.planning.series import RESTORE_EXPERIMENT
 from chaos.engine.stop import StopRequest, thread_crashes
@@ -89,12 +89,14 @@ def test_a_budget_keeps_the_order_and_always_allows_one_experiment():
 def test_a_copy_that_is_alone_waits_for_the_others_and_keeps_later_ones_out():
     turns, order = Turns(), []
 
-    def play(name, alone):
-        with turns.take(alone=alone):
+    def play(name, quiet):
+        with turns.take(quiet):
             order.append(name)
 
-    alone, later = (threading.Thread(target=play, args=args) for args in (("alone", True), ("later", False)))
-    with turns.take():
+    alone = threading.Thread(target=play, args=("alone", Quiet.THROUGHOUT))
+    later = threading.Thread(target=play, args=("later", Quiet.NEVER))
+    with turns.take() as set_busy:
+        set_busy(False)
         alone.start()
         wait_until(lambda: turns._wanting_quiet, 10)
         later.start()
@@ -102,6 +104,21 @@ def test_a_copy_that_is_alone_waits_for_the_others_and_keeps_later_ones_out():
     alone.join()
     later.join()
     assert order == ["first", "alone", "later"]
+
+
+def test_a_load_that_needs_quiet_runs_while_others_wait_and_they_go_on_once_it_ends():
+    turns, order = Turns(), []
+    with turns.take() as set_other_busy:
+        other = threading.Thread(target=lambda: (set_other_busy(True), order.append("the other goes on")))
+        set_other_busy(False)
+        with turns.take(Quiet.UNDER_LOAD) as set_busy:
+            other.start()
+            wait_until(lambda: turns._changed._waiters, 10)
+            order.append("the load ends")
+            set_busy(False)
+            other.join(30)
+            order.append("its wait ends")
+    assert order == ["the load ends", "the other goes on", "its wait ends"]
 
 
 def play(examine, starts=lambda sandbox: None):

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from chaos.audit.auditing.auditor import CUTS_UNDER_JOURNEYS
-from chaos.audit.auditing.copies import Fit
+from chaos.audit.auditing.copies import Fit, fit_of
 from chaos.audit.auditing.queue import STARTS
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.playbooks import duration_s
 from chaos.audit.planning.series import RECREATE, REHEARSALS, Experiment
 
 USUAL_CORES = 0.3
-"""What a small project keeps busy under an audit's load."""
+"""What a small project keeps busy under an audit's load. Its workers take as much again."""
 START_S, DISCOVERY_S, CONTROLS_S = 12.0, 20.0, 35.0
 RECOVERY_S = 3.0
 READING_S = 8.0
@@ -25,6 +26,13 @@ class Forecast(NamedTuple):
     copies: int
     by_experiment: dict[Experiment, float]
     """How long each takes on its copy, with its usual repetitions."""
+
+
+def usual_fit(layout: Layout, free_cores: int) -> Fit:
+    """On a machine with memory to spare."""
+    within_s = layout.traffic.within_s()
+    cores = 2 * USUAL_CORES if within_s else USUAL_CORES
+    return fit_of(cores, 0, free_cores, sys.maxsize, within_s)
 
 
 def forecast(experiments: Sequence[Experiment], layout: Layout, timeout_s: float, fit: Fit) -> Forecast:

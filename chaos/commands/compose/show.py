@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import sys
 import textwrap
 from collections.abc import Sequence
 
@@ -15,8 +14,8 @@ from rich.text import Text
 from blackstart._shared.command_line.terminal import console
 from blackstart._shared.phrases import counted, span
 from blackstart._shared.processors import usable_cores
-from chaos.audit.auditing.copies import Fit, fit_of
-from chaos.audit.auditing.forecast import USUAL_CORES, forecast
+from chaos.audit.auditing.copies import Fit
+from chaos.audit.auditing.forecast import forecast, usual_fit
 from chaos.audit.auditing.queue import Queue
 from chaos.audit.auditing.whole import Limits
 from chaos.audit.copy import labels
@@ -89,7 +88,7 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
 def _expected_fit(subject: Subject, layout: Layout, limits: Limits, experiments: int) -> Fit:
     if limits.copies or subject.allowed:
         return Fit(limits.copies or 1, limits.copies or 1)
-    return fit_of(USUAL_CORES, 0, usable_cores(), sys.maxsize, layout.traffic.within_s()).for_only(experiments)
+    return usual_fit(layout, usable_cores()).for_only(experiments)
 
 
 def _copied(subject: Subject) -> list[str]:

@@ -3,12 +3,14 @@
 import threading
 import time
 from contextlib import contextmanager
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from blackstart.errors import Deviation
-from chaos.audit.auditing.copies import Copies, fit_of
+from chaos.audit.auditing.copies import Copies, Fit, fit_of
+from chaos.audit.auditing.forecast import forecast
 from chaos.audit.auditing.queue import Estimates, Queue
 from chaos.audit.auditing.scheduler import Quiet, Turns
 from chaos.audit.planning.gaps import of_budget
@@ -53,6 +55,20 @@ def test_a_copy_that_only_waits_makes_room_for_another():
         second.join(30)
         order.append("first ends")
     assert order == ["first waits", "second", "first ends"]
+
+
+def test_a_forecast_shares_out_waits_among_all_copies_and_the_rest_among_the_busy_ones():
+    def seconds(journey, fit):
+        layout = replace(LAYOUT, traffic=replace(LAYOUT.traffic, journeys={"orders.yaml": journey}))
+        crashes = [CRASH._replace(service=name) for name in layout.services]
+        return forecast(crashes, layout, 10, fit).seconds - forecast([], layout, 10, fit).seconds
+
+    unlisted = "write: {post: /a, text: '{value}'}\nread: {get: '/a/{value}', within: 100s}\n"
+    listed = unlisted + "list: {get: /a, items: '@'}"
+    each_s = seconds(unlisted, Fit(3, 3))
+    assert seconds(unlisted, Fit(3, 1)) == pytest.approx(3 * each_s)
+    assert seconds(listed, Fit(1, 1)) == pytest.approx(3 * (each_s + 100))
+    assert seconds(listed, Fit(3, 1)) == pytest.approx(each_s + 100)
 
 
 def test_an_estimate_follows_what_experiments_of_its_kind_have_taken():

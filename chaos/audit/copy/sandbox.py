@@ -192,8 +192,8 @@ class Sandbox(ABC):
 
     @abstractmethod
     def run_shell(self, service: str, command: str, user: str | None, timeout_s: float) -> tuple[bool, str]:
-        """Run a command in a service's container, or in a new one. Returns whether it has succeeded, and the end of
-        its output."""
+        """Run a command in a service's container, or in a new one. Returns whether it has succeeded, and its
+        output; of a failure, only the end."""
 
     @abstractmethod
     def output(self, service: str, lines: int = LOG_LINES) -> str:

@@ -379,7 +379,8 @@ class DockerSandbox(Sandbox):
             words = ["run", "--rm", "--no-deps", "--entrypoint=sh", *options, service, "-c", command]
         if why := self._compose(self._document(), *words, timeout_s=timeout_s):
             return False, why
-        return True, self._compose_output()
+        # All of it, since a restore may print an error long before its end.
+        return True, self.project.redact((self.directory / COMPOSE_LOG).read_text(errors="replace"))
 
     def _create_replicas(self, document: dict[str, Any], name: str) -> None:
         """Compose gives all replicas the same volumes, so those with disks of their own are created one by one."""

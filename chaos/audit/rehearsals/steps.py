@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 from blackstart._shared.masking.known import redacted
@@ -13,6 +14,10 @@ from chaos.playbook.rehearsals import BackupProcedure, Step
 
 STEP_S = 1800.0
 SHELL_S = 120.0
+OF_SQL = "ERROR"
+"""psql goes on after an error, and exits with 0."""
+OF_THE_SCHEMA = re.compile(r"ERROR.*(already exists|multiple primary keys)")
+"""A dump creates what the new database has made already. That costs no row."""
 
 
 class StepResult(NamedTuple):
@@ -46,7 +51,8 @@ def run_step(sandbox: Sandbox, step: Step) -> StepResult:
     if not has_succeeded:
         return StepResult(failure=f"{command} has failed: {output}")
     # With pipefail, which not every shell has, a sound 'yes | ...' would fail.
-    errors = alarming_lines(output) if "|" in step.run else []
+    errors = [line for line in alarming_lines(output) if "|" in step.run or OF_SQL in line]
+    errors = [line for line in errors if not OF_THE_SCHEMA.search(line)]
     if not errors:
         return StepResult()
-    return StepResult(warning=f"{command} printed '{errors[-1]}', and a pipeline fails only if its last command does")
+    return StepResult(warning=f"{command} has exited with 0, but printed '{errors[-1][:300]}'")

@@ -30,10 +30,13 @@ NO_DATABASE = 'pg_dump: error: database "WRONG" does not exist'
         ("pg_dump WRONG", False, NO_DATABASE, True, False),
         ("pg_dump WRONG | gzip", True, NO_DATABASE, False, True),
         ("pg_dump shop | gzip", True, "done", False, False),
-        ("psql -f dump", True, "ERROR: role exists", False, False),
+        ("psql -f dump", True, 'ERROR:  role "shop" already exists', False, False),
+        ("zcat dump | psql", True, 'ERROR:  multiple primary keys for table "a" are not allowed', False, False),
+        ("psql -f dump", True, "ERROR:  duplicate key value violates unique constraint", False, True),
+        ("tar xvf backup.tar", True, "pages/error.html", False, False),
     ],
 )
-def test_an_error_within_a_pipeline_is_reported(command, has_succeeded, output, fails, warns):
+def test_an_error_that_the_exit_code_hides_is_reported(command, has_succeeded, output, fails, warns):
     sandbox = sandbox_with(run_shell=lambda *_: (has_succeeded, output))
     result = steps.run_step(sandbox, Step(service="db", run=command))
     assert (output in result.failure, output in result.warning, any(result)) == (fails, warns, fails or warns)

@@ -36,6 +36,12 @@ class Backlogs:
                 due_s.popleft()
             self._waited_s[route] = 0.0 if is_done else boot_s() - due_s[0] + written.terms.within_s
 
+    def waits(self, written: Written) -> bool:
+        """Whether no later write has been seen done."""
+        with self._lock:
+            due_s = self._due_s[work_route(written.terms.request)]
+            return bool(due_s) and written.due_s >= due_s[0]
+
     def by_route(self) -> dict[str, Backlog]:
         with self._lock:
             waiting = {route: waited_s for route, waited_s in self._waited_s.items() if waited_s}

@@ -223,6 +223,8 @@ class JourneyDriver:
             read_back.backlogs.add(written)
             if not self.stopping.is_set() and read_back.chooses(written):
                 read_back.read(visitor, written)
+            else:
+                read_back.watch(written)
         self._idle.append(client)
 
     def _lane_of_earlier_writes(self, source: str, requests: Recorder, read_back: ReadBack, rate: float) -> Lane:

@@ -56,6 +56,7 @@ class ReadBack:
         self._unread_share = unread_share
         self._random = Random(seed)
         self._waiting: list[tuple[float, int, Written]] = []
+        self._unchosen: set[str] = set()
         self._order = itertools.count()
         self._changed = timekeeping.condition()
         self._closed = False
@@ -70,6 +71,12 @@ class ReadBack:
         """Whether to read a write during the load. All are read until one has shown that the read works."""
         # At random: if writes and reads took turns, a round-robin balancer would send all writes to one replica.
         return written.terms.source not in self._witnesses or self._random.random() >= self._unread_share
+
+    def watch(self, written: Written) -> None:
+        """Read a write that was not chosen only if it still waits when it is due, so that all late ones are counted."""
+        if written.terms.within_s:
+            self._unchosen.add(written.value)
+            self.add(written, written.due_s)
 
     def read(self, visitor: Visitor, written: Written) -> None:
         """Read a write now, and later again if it may still appear."""
@@ -117,7 +124,9 @@ class ReadBack:
 
     def _serve(self, visitor: Visitor) -> None:
         while (written := self._take()) is not None:
-            self.read(visitor, written)
+            if written.value not in self._unchosen or self.backlogs.waits(written):
+                self.read(visitor, written)
+            self._unchosen.discard(written.value)
 
     def _take(self) -> Written | None:
         with self._changed:

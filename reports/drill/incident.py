@@ -79,7 +79,9 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
     incident = _with_awaited_routes(incident, sources.events)
     if remains := [event["what"] for event in sources.events if event.get("event") == "remains"]:
         incident = replace(incident, remains=remains[-1])
-    if incident.mitigated_s is not None:
+    if incident.mitigated_s is None:
+        incident = replace(incident, waiting_writes=_waiting_at_the_end(sources.events, incident.harmed_routes))
+    else:
         by_itself = has_ended_by_itself(injection.get("fault_kind", ""), steps_in(sources.events), injection["wall"])
         incident = replace(incident, needed_no_repair=by_itself)
     entries = marks.counting(sources.entries, sources.events)
@@ -136,6 +138,13 @@ def _with_awaited_routes(incident: Incident, events: Sequence[Event]) -> Inciden
     if not awaited:
         return incident
     return replace(incident, harmed_routes=awaited[-1]["harmed"], unknown_routes=awaited[-1]["unknown"])
+
+
+def _waiting_at_the_end(events: Sequence[Event], harmed_routes: Sequence[str]) -> int:
+    end_s = max(event["t"] for event in events if event.get("event") == "incident")
+    seconds = [event for event in events if event.get("event") == "load" and event["t"] <= end_s]
+    by_zone = {second.get("az"): second.get("backlogs", {}) for second in seconds}
+    return sum(backlogs[route][0] for backlogs in by_zone.values() for route in harmed_routes if route in backlogs)
 
 
 def _lost_by_repair_s(verdict: Verdict) -> tuple[float, float] | None:

@@ -86,7 +86,14 @@ def held_up(incident: Incident) -> str:
 
 
 def losses(incident: Incident) -> str:
-    return "; ".join(filter(None, [held_up(incident), _lost(incident)]))
+    return "; ".join(filter(None, [held_up(incident), _lost(incident), _waiting(incident)]))
+
+
+def _waiting(incident: Incident) -> str:
+    if not incident.waiting_writes:
+        return ""
+    waiting = counted(incident.waiting_writes, "write was", "writes were")
+    return f"{waiting} still waiting when the time was up and Blackstart reverted the fault"
 
 
 def _lost(incident: Incident) -> str:

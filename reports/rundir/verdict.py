@@ -393,6 +393,8 @@ class Incident(msgspec.Struct, kw_only=True, frozen=True):
     lost_writes: int | None = None
     lost_by_repair_s: tuple[float, float] | None = None
     """If the players have lost them: when all were last known to be there, and when the next that was kept came."""
+    waiting_writes: int = 0
+    """Those whose work was not done when the time was up. Only the revert of the fault can have let it finish."""
     removed_volumes: list[str] = []
     """The services of which the players have removed one."""
     harmed_routes: list[str] = []

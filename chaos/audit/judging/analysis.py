@@ -22,9 +22,11 @@ from chaos.systems.troubles import Cause
 from loadgen.urls import routes_of
 from reports.audit.result import WITHOUT_FAULT, Cell, Untested
 from reports.checkers.application_writes import DISAGREEING, DOUBTS
+from reports.checkers.workloads.journey import LATE, NEVER_FINISHED
 from reports.harm.baseline import Baselines, between
-from reports.harm.work import is_work
+from reports.harm.work import is_work, work_route
 
+ENDS_OF_WORK = {NEVER_FINISHED: "never finished", LATE: "late"}
 AMPLIFIED = 2.0
 IDLE_RATE = 2.0
 """Packets a second that a link is taken to have at least, or any retry on an idle one would seem a storm."""
@@ -91,7 +93,7 @@ class Analysis:
         }
         self.cells: dict[str, Cell] = {}
         if not experiment.writes:
-            self.cells = {name: route.cell(can_hang=self._can_hang(name)) for name, route in self._routes.items()}
+            self.cells = {name: self._cell(name, route) for name, route in self._routes.items()}
         self.suspects: list[Suspect] = []
         self.excused: list[Excused] = []
         self.untested: list[Untested] = []
@@ -129,6 +131,17 @@ class Analysis:
         for name, route in self._routes.items():
             errors += errors_of(route.requests if self.seen.trouble else self._ending.latest(name))
         return errors
+
+    def _cell(self, name: str, route: Route) -> Cell:
+        cell = route.cell(can_hang=self._can_hang(name))
+        if not is_work(name):
+            return cell
+        # What became of a job shows only after the fault.
+        findings = self.seen.journey.findings if self.seen.journey else []
+        fates = {finding["fate"] for finding in findings if work_route(finding["request"]) == name}
+        if ends := [word for fate, word in ENDS_OF_WORK.items() if fate in fates]:
+            return Cell("errors", f"some {listed(ends)}", cell.requests)
+        return cell if cell.requests else Cell("unknown", "none done meanwhile")
 
     def _can_hang(self, route: str) -> bool:
         return can_hang(self.experiment, self._layout, route)

@@ -79,7 +79,7 @@ def plan(subject: Subject, layout: Layout, only: Sequence[str], limits: Limits, 
         print(f"  {seconds:3.0f} s  {experiment.name:{width}}  {experiment.title}")
     minutes = counted(max(1, round(total_s / 60)), "minute")
     where = "one copy" if copies == 1 else f"{copies} copies"
-    print(f"{counted(len(planned), 'experiment')}, about {minutes} on {where}, and one more for each finding.")
+    print(f"{counted(len(planned), 'experiment')}, about {minutes} on {where}, and a minute more for each finding.")
     if limits.budget_s < total_s:
         print("With --budget, they are played in this order for as long as it lasts.")
     print(ESTIMATED)

@@ -45,6 +45,11 @@ def test_a_flaw_of_a_worker_is_one_finding_with_its_own_remedy(flaw, remedy):
     assert {label: finding.remedy for label, finding in findings.items()} == {FLAWS[flaw].label: remedy}
 
 
+def test_the_table_of_routes_shows_a_dropped_job():
+    (outcome,) = audit(HASTY, only=["crash:worker"]).experiments
+    assert {route for route, cell in outcome.routes.items() if cell.effect == "errors"} == {WORK}
+
+
 @pytest.mark.parametrize("only", ["crash:worker", "restart:worker", "cut:web:db"])
 def test_a_careful_worker_has_no_finding_and_no_gap(only):
     assert outcome_of(HASTY.careful(), only) == ({}, [])
@@ -184,6 +189,8 @@ def test_a_player_who_leaves_the_worker_dead_fails():
     assert (verdict.verdict, verdict.incident.mitigated_s, verdict.incident.harmed_routes) == ("failed", None, [WORK])
     assert (verdict.incident.lost_writes, verdict.incident.late_writes > 100) == (0, True)
     assert {check.name: check.result for check in verdict.checks}["journey"] == "failed"
+    not_yet_due = verdict.incident.waiting_writes - verdict.incident.late_writes
+    assert 0 < not_yet_due < 0.4 * verdict.incident.waiting_writes  # those of the last 45 s of 150
     assert verdict.load.overdue == verdict.load.failed > 0
 
 

@@ -57,7 +57,7 @@ class PacketDuplication(Netem[PacketDuplicationOptions], Filter[PacketDuplicatio
         return super().text(victim, table).replace("dup to ip ", f"dup to {table.split()[0]} ")
 
     def count_hits(self, victim: Victim) -> Hits:
-        hit, crossed, _ = super().count_hits(victim)
+        hit, crossed, *_ = super().count_hits(victim)
         if self.mechanism == "netem":  # which does not count its copies
             return Hits(None if crossed else 0, crossed, self.share())
         return Hits(hit, crossed - (hit or 0), self.share())  # the copies cross the rules too

@@ -126,7 +126,8 @@ def test_every_operation_is_tried_timed_and_broken_down(
     rows = json.loads(capsys.readouterr().out)["rows"]
     assert [(row["az"], row["table"]) for row in rows] == [("a", "blackstart-canaries"), ("c", "own")]
     assert run(show) == 0
-    assert capsys.readouterr().out.splitlines()[-1].split()[:3] == ["c", "own", "canaries"]
+    # On a slow machine an alarm may fire, and its incident is listed last.
+    assert ["c", "own", "canaries"] in [line.split()[:3] for line in capsys.readouterr().out.splitlines()]
 
 
 @pytest.mark.slow

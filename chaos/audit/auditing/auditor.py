@@ -358,10 +358,11 @@ class Auditor:
             return [analysis]
         self._quiet = needed
         self._runner.sandbox.say(f"playing {experiment.name} again while the other copies wait")
-        again = self._play_once(experiment, recovery_s)
+        # Others go on once its load has ended, so what it shows after that may need yet another play.
+        *between, again = self._play_undisturbed(experiment, recovery_s)
         repeated = {suspect.id for suspect in again.suspects}
         if all(suspect.id in repeated for suspect in suspects):
-            return [analysis, again]
+            return [analysis, *between, again]
         for suspect in suspects:
             if suspect.id in repeated:
                 continue
@@ -372,7 +373,7 @@ class Auditor:
                 again.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
         # What both plays show has been seen twice, whatever else the other copies have caused.
         analysis.suspects, analysis.doubt = [one for one in suspects if one.id in repeated], None
-        return [analysis, again] if analysis.suspects else [again]
+        return [analysis, *between, again] if analysis.suspects else [*between, again]
 
     def _play_once(self, experiment: Experiment, recovery_s: float) -> Analysis:
         if self.repair(experiment):

@@ -297,6 +297,11 @@ def test_other_copies_excuse_only_what_does_not_recur_alone_and_never_lost_data(
     assert outcome(audited(CUT_POWER, lost, turns=shared)) == ("failed", ["loss:db"], set())
 
 
+def test_what_a_repetition_shows_once_the_other_copies_go_on_is_tried_without_them(shared):
+    slow_to_start = seen(host=CROWDED, services=Services(down={"db": DEAD}))
+    assert outcome(audited(CRASH, seen(after=SLOW), slow_to_start, seen(), turns=shared))[1] == []
+
+
 def test_after_the_budget_nothing_is_played_again_and_what_is_open_keeps_the_audit_from_passing():
     over = Turns(deadline=0)
     assert audited(PAUSE, seen(HANG), turns=over).verdict == "invalid"

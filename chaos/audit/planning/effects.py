@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from chaos.audit.model.layout import Layout, Traffic, reachable
 from chaos.audit.planning.series import SILENT, Experiment
 from loadgen.ports import host_and_port
@@ -50,10 +52,16 @@ def may_repeat_work(experiment: Experiment, layout: Layout) -> bool:
         return False
     if experiment.fault == "response-lost" or not experiment.service or not layout.workers:
         return True
-    # A service that calls a store without any request may hand on jobs, as from an outbox.
-    relays = {caller for (caller, name), rate in layout.idle.items() if rate and layout.store_of(name)}
-    involved = reachable(layout.workers | relays, layout.links.keys() | layout.consumers)
+    involved = reachable(layout.workers | _relays(layout), layout.links.keys() | layout.consumers)
     return (experiment.caller or experiment.service) in involved
+
+
+def _relays(layout: Layout) -> set[str]:
+    """The services that may hand on jobs by themselves, as from an outbox."""
+    pollers = {caller for (caller, name), rate in layout.idle.items() if rate and layout.store_of(name)}
+    # One that polls rarely is not seen doing so. But it needs a store beside the queue.
+    stores_called = Counter(caller for caller, name in layout.links if layout.store_of(name))
+    return pollers | {caller for caller, count in stores_called.items() if count > 1}
 
 
 def is_cache_outage(experiment: Experiment, layout: Layout) -> bool:

@@ -10,10 +10,10 @@ from chaos import playbook
 from chaos.audit.copy.startup import usual_recovery_s
 from chaos.audit.judging.analysis import Analysis
 from chaos.audit.judging.explanations import usual_shapes
-from chaos.audit.model.layout import Traffic
+from chaos.audit.model.layout import Service, Traffic
 from chaos.audit.model.stores import kind_by_image, logins, safe_command
 from chaos.audit.planning import gaps, scaffold
-from chaos.audit.planning.effects import can_hang
+from chaos.audit.planning.effects import can_hang, may_repeat_work
 from chaos.audit.planning.series import Experiment
 from chaos.systems import file
 from loadgen.clients.base import Login
@@ -274,3 +274,10 @@ def test_the_report_says_which_dependencies_the_load_has_used():
         "client -> db: used by GET /.",
         "client -> redis: only background traffic; add a --url or a --journey that uses redis.",
     ]
+
+
+def test_a_service_with_a_store_beside_the_queue_may_hand_on_a_job_again_although_it_was_not_seen_to_poll():
+    services = LAYOUT.services | {"worker": Service()}
+    outbox = replace(LAYOUT, services=services, consumers={("worker", "redis")})
+    assert may_repeat_work(Experiment("crash", "client"), outbox)
+    assert not may_repeat_work(Experiment("crash", "client"), replace(outbox, links={("client", "redis"): 5.0}))

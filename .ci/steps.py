@@ -268,7 +268,7 @@ STEPS = {
             "seeds",
             3,
             ".venv/bin/blackstart explore --seeds 100",
-            "cluster/{core,gameday/explore,node,sim,store} tests/plants/explored",
+            "cluster/{core,explore,node,sim,store} tests/plants/explored",
         ),
         Step(
             "simulations",

@@ -20,10 +20,10 @@ from types import ModuleType
 
 from msgspec.structs import replace
 
-from cluster.gameday.explore.feedback import Corpus
-from cluster.gameday.explore.language.file import to_yaml
-from cluster.gameday.explore.scenario import Scenario
-from cluster.gameday.explore.workers import MUTANTS, Run, play_safely, runs
+from cluster.explore.feedback import Corpus
+from cluster.explore.language.file import to_yaml
+from cluster.explore.scenario import Scenario
+from cluster.explore.workers import MUTANTS, Run, play_safely, runs
 from cluster.gameday.plants import DIRECTORY, Planted, load_plant
 
 STARTS = (1_000_000, 2_000_000, 3_000_000)

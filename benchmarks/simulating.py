@@ -27,9 +27,9 @@ from benchmarks.simulator_budget import Delivery, hollow_s, sampled
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
 from cluster import topology
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.scenario import Scenario
-from cluster.gameday.explore.workers import explore_one
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.scenario import Scenario
+from cluster.explore.workers import explore_one
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.sim.collector import rare_collections

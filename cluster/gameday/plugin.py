@@ -39,8 +39,8 @@ class Database(Deployer):
         text = read_text(path)
         if not is_scenario(text):
             return None
+        from cluster.explore.language.file import from_yaml
         from cluster.gameday.commands.scenario import run_scenario
-        from cluster.gameday.explore.language.file import from_yaml
 
         return partial(run_scenario, path, from_yaml(text, name))
 

@@ -16,6 +16,7 @@ NODE_CODE = ("cluster/", "blackstart/__init__.py", "blackstart/_shared/")
 CONTROLLER_ONLY = (
     "blackstart/_shared/documents",
     "blackstart/_shared/phrases.py",
+    "cluster/explore",
     "cluster/gameday",
     "cluster/runtime",
     "cluster/sim",

@@ -1,6 +1,6 @@
 """A whole simulated database under recorded load: what the tests of drivers and plants stand on.
 
-The histories of its clients (:mod:`cluster.gameday.explore.database`) are judged by the checkers that judge real runs.
+The histories of its clients (:mod:`cluster.explore.database`) are judged by the checkers that judge real runs.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cluster.gameday.explore.database import ITEM_BYTES, VOTERS, SimulatedDatabase, is_whole
+from cluster.explore.database import ITEM_BYTES, VOTERS, SimulatedDatabase, is_whole
 from cluster.node.config import LeaseTiming, NodeConfig
 from cluster.node.process import Node
 from cluster.sim.deploy import deploy, zone_of

@@ -9,7 +9,7 @@ from cluster.core.formats import OLDEST
 NEXT = OLDEST + 1
 READERS_OF_NEWEST = (
     "cluster.gameday.commands.cluster.formats",
-    "cluster.gameday.explore.settled",
+    "cluster.explore.settled",
     "cluster.node.control.activation",
     "cluster.node.process",
     "cluster.node.replicas.groups",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from cluster.api import OPERATIONS, DataOperation
-from cluster.gameday.explore.database import ITEM_BYTES, TABLE, ExploringClient
+from cluster.explore.database import ITEM_BYTES, TABLE, ExploringClient
 from loadgen.dynamodb.plan import PlannedOperation, key_name
 from loadgen.dynamodb.translate import API, body_of
 from tests.helpers.database import SimDatabase

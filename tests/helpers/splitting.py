@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from cluster.gameday.explore.database import TABLE
+from cluster.explore.database import TABLE
 from cluster.node.control.catalog import Catalog
 from cluster.node.rpc import RpcError
 from tests.helpers.database import SimDatabase

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.gameday.explore.recovering import CONTROL, of_role
+from cluster.explore.recovering import CONTROL, of_role
 from cluster.node.rpc import RpcError
 from tests.helpers.database import SimDatabase
 

@@ -2,9 +2,9 @@
 
 from cluster.core.side import is_side
 from cluster.core.transactions import COMPLETED, LEDGER, LedgerEntry
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.scenario import Scenario
-from cluster.gameday.explore.settled import rows_of
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.scenario import Scenario
+from cluster.explore.settled import rows_of
 from cluster.node.router.transaction_recovery import SCAN_INTERVAL_S
 
 

@@ -7,7 +7,7 @@ from copy import deepcopy
 import pytest
 
 from cluster.api import OPERATIONS
-from cluster.gameday.explore.database import TABLE
+from cluster.explore.database import TABLE
 from cluster.gameday.watch import POLL_S, WATCHED, Memory
 from loadgen.dynamodb.schema import table_body
 from tests.helpers.database import SimDatabase

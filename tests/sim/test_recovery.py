@@ -14,7 +14,7 @@ from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.remains import Lost
 from cluster.core.side import TXN
 from cluster.core.transactions import LEDGER, unpack_pending
-from cluster.gameday.explore.recovering import (
+from cluster.explore.recovering import (
     CONTROL,
     STORAGE,
     ArchiveDisk,

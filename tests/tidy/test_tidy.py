@@ -107,7 +107,7 @@ def test_the_core_is_pure() -> None:
 
 def test_what_is_simulated_runs_in_one_order_everywhere() -> None:
     simulated = sources(
-        "cluster/core", "cluster/node", "cluster/sim", "cluster/gameday/explore/companions", "cluster/gameday/simulated"
+        "cluster/core", "cluster/node", "cluster/sim", "cluster/explore/companions", "cluster/gameday/simulated"
     )
     assert {str(path): bad for path in simulated if (bad := order_dependent(path.read_text()))} == {}
 
@@ -196,7 +196,7 @@ def test_seeded_bugs_and_invariants_replace_no_private_method() -> None:
     private = {name for path in nodes for name, _ in module(path).functions if name[0] == "_" and name[1] != "_"}
     replaced = [
         f"{path.name}: {ast.unparse(target)}"
-        for path in sources("tests/plants", "cluster/sim", "cluster/gameday/explore")
+        for path in sources("tests/plants", "cluster/sim", "cluster/explore")
         for node in statements(ast.parse(path.read_text()))
         for target in getattr(node, "targets", ())
         if getattr(target, "attr", "") in private and ast.unparse(target.value) != "self"

@@ -30,20 +30,20 @@ from chaos.commands.show import show_result
 from chaos.engine.records import commit
 from chaos.search.result import Coverage as Covered
 from chaos.search.result import Result, Violation
+from cluster.explore import workers
+from cluster.explore.coverage import Coverage
+from cluster.explore.features import FEATURES
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.picture import draw
+from cluster.explore.plain_words import in_plain_words
+from cluster.explore.plants import planted, scenario_of
+from cluster.explore.play import ScenarioOutcome, play
+from cluster.explore.recorded import play_recorded, with_options
+from cluster.explore.scenario import LEADER, Action, Scenario, extra_faults
+from cluster.explore.shrink import shrink as reduce
+from cluster.explore.survey import SEEDS as ENOUGH
+from cluster.explore.survey import survey
 from cluster.gameday.commands.plants import for_exploring
-from cluster.gameday.explore import workers
-from cluster.gameday.explore.coverage import Coverage
-from cluster.gameday.explore.features import FEATURES
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.picture import draw
-from cluster.gameday.explore.plain_words import in_plain_words
-from cluster.gameday.explore.plants import planted, scenario_of
-from cluster.gameday.explore.play import ScenarioOutcome, play
-from cluster.gameday.explore.recorded import play_recorded, with_options
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario, extra_faults
-from cluster.gameday.explore.shrink import shrink as reduce
-from cluster.gameday.explore.survey import SEEDS as ENOUGH
-from cluster.gameday.explore.survey import survey
 
 SHOWN_MAX = 12
 SEEDS = 300

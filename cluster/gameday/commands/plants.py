@@ -15,7 +15,7 @@ from blackstart.errors import InputError
 from cluster.gameday.plants import Plant, Planted, catalogue, find_plant
 
 if TYPE_CHECKING:
-    from cluster.gameday.explore.plants import ExploredPlant
+    from cluster.explore.plants import ExploredPlant
 app = typer.Typer(add_completion=False)
 
 
@@ -50,8 +50,8 @@ def table_of(found: Sequence[Plant | ExploredPlant]) -> Table:
 
 def only_explored() -> list[ExploredPlant]:
     """The seeded bugs that only the explorer's catalogues have."""
-    from cluster.gameday.explore.plants import catalogue as explored
-    from cluster.gameday.explore.plants import regressions
+    from cluster.explore.plants import catalogue as explored
+    from cluster.explore.plants import regressions
 
     known = {plant.name for plant in catalogue()}
     return [plant for plant in (*explored(), *regressions()) if plant.name not in known]
@@ -70,7 +70,7 @@ def for_game_days(name: str) -> Plant | ExploredPlant:
 
 def for_exploring(name: str) -> Planted:
     """Load a seeded bug for ``explore``. Raises :class:`InputError` if unknown or only a game day detects it."""
-    from cluster.gameday.explore.plants import planted
+    from cluster.explore.plants import planted
 
     try:
         return planted(name)

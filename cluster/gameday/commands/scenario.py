@@ -11,10 +11,10 @@ from blackstart._shared.command_line.terminal import console, results
 from blackstart.errors import InputError
 from chaos.commands.deployer import Replay
 from chaos.commands.following.ending import show_ending
+from cluster.explore.language.file import to_yaml
+from cluster.explore.recorded import play_recorded, with_options
+from cluster.explore.scenario import Scenario
 from cluster.gameday.commands.plants import for_exploring
-from cluster.gameday.explore.language.file import to_yaml
-from cluster.gameday.explore.recorded import play_recorded, with_options
-from cluster.gameday.explore.scenario import Scenario
 
 
 def run_scenario(path: Path, scenario: Scenario, options: Replay) -> int:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from cluster.explore import recovering
+from cluster.explore.recovering import CONTROL, STORAGE
 from cluster.gameday.evidence.scrub import ScrubTarget, partitions, rebuild_at, scrub_one
-from cluster.gameday.explore import recovering
-from cluster.gameday.explore.recovering import CONTROL, STORAGE
 from cluster.gameday.simulated.scrub import SimCalls, SimReader
 from cluster.gameday.watch import placement
 from cluster.node.archive.reference import Reference, place_of

@@ -10,9 +10,8 @@ import pytest
 
 from blackstart.errors import InputError
 from cluster.core import archive
-from cluster.gameday import recovery
-from cluster.gameday.explore import recovering
-from cluster.gameday.explore.recovering import (
+from cluster.explore import recovering
+from cluster.explore.recovering import (
     ArchiveDisk,
     Inspection,
     begin,
@@ -22,6 +21,7 @@ from cluster.gameday.explore.recovering import (
     inventory,
     lose,
 )
+from cluster.gameday import recovery
 from cluster.gameday.recovery import CONTROL, REFUSE, STORAGE
 from cluster.node.archive import holes
 from cluster.node.inventory import NothingArchived

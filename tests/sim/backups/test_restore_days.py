@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from chaos import cli
-from cluster.gameday.explore.plants import planted, scenario_of
-from cluster.gameday.explore.play import play
+from cluster.explore.plants import planted, scenario_of
+from cluster.explore.play import play
 
 pytestmark = pytest.mark.long
 

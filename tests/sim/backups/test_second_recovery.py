@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.core.paxos.messages import DATA
 from cluster.core.transactions import LEDGER
-from cluster.gameday.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
+from cluster.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from cluster.node.replicas import payload
 from cluster.sim.deploy import peers
 from cluster.sim.invariants import Invariants

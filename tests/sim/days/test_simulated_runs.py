@@ -55,7 +55,7 @@ sys.exit(run(["run", sys.argv[2], *options]))
 SEEDS = (
     PERTURBED
     + """
-from cluster.gameday.explore.workers import explore_one
+from cluster.explore.workers import explore_one
 print([(it.fingerprint, it.callbacks) for it in map(explore_one, (3, 5, 9))])
 """
 )

@@ -15,18 +15,18 @@ import pytest
 
 from blackstart.errors import InputError
 from chaos import cli
+from cluster.explore import coverage, workers
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.generator import generate
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.picture import draw
+from cluster.explore.plants import catalogue, planted
+from cluster.explore.play import PROGRESS_S, PROPERTIES, _judge, play
+from cluster.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
+from cluster.explore.shrink import shrink
 from cluster.gameday import plants
 from cluster.gameday.commands.explore import _played_by_kind
-from cluster.gameday.explore import coverage, workers
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.picture import draw
-from cluster.gameday.explore.plants import catalogue, planted
-from cluster.gameday.explore.play import PROGRESS_S, PROPERTIES, _judge, play
-from cluster.gameday.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
-from cluster.gameday.explore.shrink import shrink
 from cluster.node.replicas.incarnation import incarnation_of
 from cluster.sim import properties
 from cluster.sim.simulation import Simulation

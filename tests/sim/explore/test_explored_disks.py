@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.play import ScenarioOutcome, play
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.play import ScenarioOutcome, play
+from cluster.explore.scenario import LEADER, Action, Scenario
 from cluster.store.memory import MemoryDisk
 from cluster.world import DiskFailed
 

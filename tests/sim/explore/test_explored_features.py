@@ -9,20 +9,20 @@ from random import Random
 import msgspec
 import pytest
 
-from cluster.gameday.explore import features
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.expiry import ExpiringWrite, misjudged
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.features import FEATURES
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.plants import catalogue, planted, scenario_of
-from cluster.gameday.explore.play import QUIET, UNDECIDED, play
-from cluster.gameday.explore.recorded import play_recorded
-from cluster.gameday.explore.scenario import ARCHIVE, LEADER, Action, Scenario
-from cluster.gameday.explore.shrink import shrink
-from cluster.gameday.explore.survey import survey
-from cluster.gameday.explore.tables import DELETED, MADE, TableRequest, broken, others
+from cluster.explore import features
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.expiry import ExpiringWrite, misjudged
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.features import FEATURES
+from cluster.explore.generator import generate
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.plants import catalogue, planted, scenario_of
+from cluster.explore.play import QUIET, UNDECIDED, play
+from cluster.explore.recorded import play_recorded
+from cluster.explore.scenario import ARCHIVE, LEADER, Action, Scenario
+from cluster.explore.shrink import shrink
+from cluster.explore.survey import survey
+from cluster.explore.tables import DELETED, MADE, TableRequest, broken, others
 from cluster.node.archive.archiver import Archiver
 from cluster.node.control.activation import Activation
 from loadgen.dynamodb.transactions import Bank
@@ -351,7 +351,7 @@ def test_two_accounts_are_the_least_that_a_bank_has() -> None:
 @pytest.mark.slow
 def test_the_survey_says_how_many_seeds_each_plant_takes(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     chosen = [plant for plant in catalogue() if plant.name in ("no-fsync", "reads-without-lease")]
-    monkeypatch.setattr("cluster.gameday.explore.survey.catalogue", lambda: chosen)
+    monkeypatch.setattr("cluster.explore.survey.catalogue", lambda: chosen)
     assert [found.row() for found in survey(2, 1)] == [
         "| no-fsync | 1 | durable-before-spoken |",
         "| reads-without-lease | not found |  |",

@@ -10,10 +10,10 @@ import pytest
 
 from cluster.core.paxos.configuration import AddLearner, Configuration, Member
 from cluster.core.shape import SHAPE
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.play import ScenarioOutcome, play
-from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.play import ScenarioOutcome, play
+from cluster.explore.scenario import Action, Scenario
 from cluster.node.control.catalog import SYSTEM_GROUP, GroupRecord, Placed
 from cluster.node.control.repair import Repair
 from cluster.node.control.tables import TableWork

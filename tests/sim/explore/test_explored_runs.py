@@ -10,8 +10,8 @@ import pytest
 
 from chaos.cli import run as cli
 from chaos.engine.records import resolved_playbook
-from cluster.gameday.explore.language.file import to_yaml
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario
+from cluster.explore.language.file import to_yaml
+from cluster.explore.scenario import LEADER, Action, Scenario
 from cluster.gameday.planning.prepare import prepare
 from reports.judge import gather, judge
 from reports.rundir import RunDir

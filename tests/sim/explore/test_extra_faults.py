@@ -5,10 +5,10 @@ import pytest
 
 from blackstart.errors import InputError
 from chaos.faults.registry import faults
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import Scenario, extra_faults
+from cluster.explore.generator import generate
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.play import play
+from cluster.explore.scenario import Scenario, extra_faults
 
 
 def only(fault):

@@ -13,15 +13,15 @@ from msgspec.structs import replace
 from blackstart.errors import InputError
 from chaos import cli
 from cluster.core import probes
+from cluster.explore import workers
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.feedback import Corpus
+from cluster.explore.generator import generate
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.play import Finding, play
+from cluster.explore.scenario import HIT, Action, Scenario, Trigger
+from cluster.explore.subjects.knobs import KNOBS
 from cluster.gameday.commands import explore as command
-from cluster.gameday.explore import workers
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.feedback import Corpus
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.play import Finding, play
-from cluster.gameday.explore.scenario import HIT, Action, Scenario, Trigger
-from cluster.gameday.explore.subjects.knobs import KNOBS
 from cluster.node.config import Limits
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.probes import DISTURBANCES_MAX, MESSAGE_DELAYS_S, Buggify

@@ -2,10 +2,10 @@
 
 import pytest
 
-from cluster.gameday.explore import disaster
-from cluster.gameday.explore.companions.regions import PEERS
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import Scenario
+from cluster.explore import disaster
+from cluster.explore.companions.regions import PEERS
+from cluster.explore.play import play
+from cluster.explore.scenario import Scenario
 from cluster.node.storage.restore import Restorer
 
 pytestmark = pytest.mark.long

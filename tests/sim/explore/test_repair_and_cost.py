@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from cluster.gameday.explore.plants import planted
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import ARCHIVE, HIT, Action, Scenario, Trigger
+from cluster.explore.plants import planted
+from cluster.explore.play import play
+from cluster.explore.scenario import ARCHIVE, HIT, Action, Scenario, Trigger
 from cluster.node.replicas.transfer import Transfer
 
 CALM = Scenario(seed=3, clients=1, rate=10.0, safety_s=3.0, preloaded=True)

@@ -5,10 +5,10 @@ import yaml
 
 from blackstart.errors import InputError
 from chaos.playbook import load
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.language.file import from_yaml, to_yaml
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario
+from cluster.explore.generator import generate
+from cluster.explore.language.file import from_yaml, to_yaml
+from cluster.explore.play import play
+from cluster.explore.scenario import LEADER, Action, Scenario
 
 SCHEDULE = """
 targets:

@@ -4,7 +4,7 @@ from math import inf
 
 import pytest
 
-from cluster.gameday.explore.subjects.repair import MOVING_ROUNDS_MAX, wait_until_whole
+from cluster.explore.subjects.repair import MOVING_ROUNDS_MAX, wait_until_whole
 from cluster.sim.simulation import ConditionNotMet
 
 LIMIT_S = 40

@@ -8,9 +8,9 @@ from importlib import import_module
 
 import pytest
 
-from cluster.gameday.explore.language.file import from_yaml
-from cluster.gameday.explore.plants import planted
-from cluster.gameday.explore.play import play
+from cluster.explore.language.file import from_yaml
+from cluster.explore.plants import planted
+from cluster.explore.play import play
 from cluster.gameday.plants import DIRECTORY
 from cluster.node.process import Node
 from tests.helpers.plants import plant

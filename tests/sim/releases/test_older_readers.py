@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from cluster.core.formats import OLDEST
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.features import widen
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.features import widen
+from cluster.explore.play import play
+from cluster.explore.scenario import Action, Scenario
 from cluster.gameday.plants import Planted
 from cluster.node.replicas import codec
 from cluster.sim.releases.older import UNREADABLE, read_only_up_to
@@ -20,7 +20,7 @@ from cluster.sim.releases.pins import pin_of
 
 @pytest.mark.long
 def test_the_release_before_reads_all_that_is_said_at_its_format(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cluster.gameday.explore.settled._format", lambda cluster: "")  # it is never activated
+    monkeypatch.setattr("cluster.explore.settled._format", lambda cluster: "")  # it is never activated
     older = ModuleType("older")
     older.install = lambda node: read_only_up_to(node, OLDEST)  # type: ignore[attr-defined]
     method = [Action("power-off", 1.0, 4.0, ["storage-b1"], {"unsynced": "lose"}),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.gameday.explore.recovering import inventory
+from cluster.explore.recovering import inventory
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.transfer import ARCHIVE_AFTER_S, ARCHIVE_RETRY_S
 from cluster.node.replicas.trees import Trees

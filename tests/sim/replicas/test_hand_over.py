@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.plants import planted
-from cluster.gameday.explore.scenario import Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.plants import planted
+from cluster.explore.scenario import Scenario
 from cluster.gameday.plants import Planted
 from cluster.gameday.watch import Memory
 from cluster.node.replicas.groups import SUCCESSOR_SHOWN_S

@@ -7,7 +7,7 @@ from itertools import pairwise
 import msgspec
 import pytest
 
-from cluster.gameday.explore.database import ITEM_BYTES, TABLE
+from cluster.explore.database import ITEM_BYTES, TABLE
 from cluster.node.replicas.linger import LINGER_S_MAX, linger_s
 from loadgen.dynamodb.plan import PlannedOperation, key_name
 from loadgen.dynamodb.translate import API, body_of

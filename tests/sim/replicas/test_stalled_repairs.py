@@ -3,10 +3,10 @@
 import pytest
 
 from cluster.core.control.moves import REPAIRS_MAX
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.faults import ExploredFaults
-from cluster.gameday.explore.injections import injection_of
-from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.faults import ExploredFaults
+from cluster.explore.injections import injection_of
+from cluster.explore.scenario import Action, Scenario
 from cluster.node.control.state import ControlState
 from cluster.node.replicas.groups import GroupServices
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from cluster.api import OPERATIONS
-from cluster.gameday.explore.database import TABLE
+from cluster.explore.database import TABLE
 from cluster.node.control.autoadmin import AutoAdmin
 from cluster.node.control.catalog import SYSTEM_GROUP
 from cluster.node.control.node import ControlPlaneNode

@@ -9,11 +9,11 @@ import pytest
 
 from cluster.core.paxos.ballot import NO_BALLOT
 from cluster.core.paxos.quorum import Quorum
-from cluster.gameday.explore.cluster import ExploredCluster
-from cluster.gameday.explore.generator import generate
-from cluster.gameday.explore.plants import planted, scenario_of
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import LEADER, Action, Scenario
+from cluster.explore.cluster import ExploredCluster
+from cluster.explore.generator import generate
+from cluster.explore.plants import planted, scenario_of
+from cluster.explore.play import play
+from cluster.explore.scenario import LEADER, Action, Scenario
 from cluster.gameday.plants import Planted
 from cluster.sim import properties
 from cluster.sim.properties import PROPERTIES

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from cluster.explore.database import TABLE
+from cluster.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from cluster.gameday.evidence.scrub import ScrubTarget, partitions, scrub_one
-from cluster.gameday.explore.database import TABLE
-from cluster.gameday.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from cluster.gameday.simulated.scrub import SimCalls, SimReader
 from cluster.gameday.watch import placement
 from cluster.node.archive.holes import LACKING_MAX_S, Holes

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.gameday.explore.plants import catalogue, planted
-from cluster.gameday.explore.play import play
-from cluster.gameday.explore.scenario import Action, Scenario
+from cluster.explore.plants import catalogue, planted
+from cluster.explore.play import play
+from cluster.explore.scenario import Action, Scenario
 
 pytestmark = pytest.mark.long
 

@@ -7,7 +7,7 @@ import pytest
 from cluster.core.paxos.messages import DATA
 from cluster.core.side import TXN, is_side
 from cluster.core.transactions import Pending, pack_pending, record, record_key
-from cluster.gameday.explore.database import TABLE
+from cluster.explore.database import TABLE
 from cluster.node.config import Limits
 from cluster.node.control.repair import GIVEN_UP_AFTER_S
 from cluster.node.replicas import payload

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from cluster.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from cluster.gameday.checks import stream
-from cluster.gameday.explore.recovering import CONTROL, STORAGE, begin, finish, inventory, lose
 from cluster.gameday.simulated.stream_reading import calls_by
 from cluster.node.config import Limits
 from cluster.sim.client import ErrorAnswer, SimClient

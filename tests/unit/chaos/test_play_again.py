@@ -14,8 +14,8 @@ from chaos.cli import run as cli
 from chaos.engine.records import plan_record, write_resolved
 from chaos.engine.system import About, RunOptions
 from chaos.planning.prepare import Prepared
-from cluster.gameday.explore.language.file import to_yaml
-from cluster.gameday.explore.scenario import Scenario
+from cluster.explore.language.file import to_yaml
+from cluster.explore.scenario import Scenario
 from cluster.gameday.planning.prepare import prepare
 from cluster.topology import DIRECTORY
 from reports.render import replay_command

@@ -7,9 +7,9 @@ import json
 import pytest
 
 from chaos.cli import run
-from cluster.gameday.explore.plain_words import PLAIN_WORDS
-from cluster.gameday.explore.play import PROPERTIES
-from cluster.gameday.explore.workers import CRASHED
+from cluster.explore.plain_words import PLAIN_WORDS
+from cluster.explore.play import PROPERTIES
+from cluster.explore.workers import CRASHED
 from cluster.sim.properties import PROPERTIES as INVARIANTS
 
 

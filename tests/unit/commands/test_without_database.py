@@ -64,7 +64,7 @@ def test_a_playbook_for_the_database_is_refused_with_the_way_out(blackstart):
     [
         (["--help"], {"pydantic", "docker", "reports", "loadgen", "canaries", "cluster.node"}),
         (["check", "history.json", "--model", "linearizable"], {"docker", "chaos.playbook", "cluster.node"}),
-        (["plan", "az-power-off"], {"docker", "paramiko", "locust", "chaos.audit", "cluster.gameday.explore"}),
+        (["plan", "az-power-off"], {"docker", "paramiko", "locust", "chaos.audit", "cluster.explore"}),
     ],
     ids=["help", "check", "plan"],
 )

@@ -22,8 +22,8 @@ from chaos.machines.record import TargetRecord
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.plan import make_plan
 from chaos.systems.resolve import refuse_impossible
+from cluster.explore.scenario import extra_faults
 from cluster.gameday.environment import ClusterEnvironment
-from cluster.gameday.explore.scenario import extra_faults
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.selftest import testable as self_tested
 from cluster.sim.simulation import Simulation

@@ -159,7 +159,7 @@ STEPS = {
             "chaos/{faults,machines,nemesis} cluster/{growth.py,runtime} cluster/gameday/{commands/cluster,selftest}",
         ),
         Step("hosts", 7, slow("-n 2 tests/integration/hosts"), "chaos/machines/ssh docs/game-days/hosts.md"),
-        Step("served-power-cuts", 2, slow(POWER_CUTS), "cluster/{embedded/kept.py,gameday/serve/kept.py}"),
+        Step("served-power-cuts", 2, slow(POWER_CUTS), "cluster/{embedded/kept.py,serve/kept.py}"),
         Step("playbooks-embedded", 9, slow(f"-n 2 {PLAYBOOKS} -k embedded", "slow and not alone"), "cluster/embedded"),
     ],
     Lane.PROJECTS: [
@@ -250,7 +250,7 @@ STEPS = {
             7,
             slow("-n 2 --dist loadfile tests/unit tests/browser", "slow and not deterministic"),
             "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,_shared/masking,seed_files.py} "
-            "cluster/{gameday/serve,serving.py} "
+            "cluster/{serve,serving.py} "
             "canaries/checks/{admission.py,owner.py} canaries/{dashboard,metrics,promtool,rules,status} "
             "reports/{histories,render}",
         ),

@@ -19,6 +19,7 @@ CONTROLLER_ONLY = (
     "cluster/explore",
     "cluster/gameday",
     "cluster/runtime",
+    "cluster/serve/",
     "cluster/sim",
     "cluster/specs",
     "cluster/topology.py",

@@ -14,10 +14,10 @@ from botocore.config import Config
 
 from cluster.embedded.web import WaitingRequest
 from cluster.gameday.plants import Planted
-from cluster.gameday.serve.api import Answer, respond
-from cluster.gameday.serve.service import Service
 from cluster.runtime import embedded
 from cluster.runtime.embedded import EmbeddedCluster
+from cluster.serve.api import Answer, respond
+from cluster.serve.service import Service
 from cluster.topology import load
 
 ONCE = Config(retries={"total_max_attempts": 1}, connect_timeout=5, read_timeout=20)

@@ -26,8 +26,8 @@ from cluster.gameday.commands.cluster import reach
 from cluster.sim.collector import rare_collections
 
 if TYPE_CHECKING:
-    from cluster.gameday.serve.kept import Kept
     from cluster.runtime.embedded import EmbeddedCluster
+    from cluster.serve.kept import Kept
     from cluster.topology import Topology
 
 FIRST_PORT = 8000
@@ -80,10 +80,10 @@ def plainly(arguments: Sequence[str]) -> ServeOptions | None:
 def serve(options: ServeOptions) -> None:
     """Serve a whole cluster from this process until it is stopped."""
     from chaos.machines.claims import FOR, SERVED, WITH_PARENT
-    from cluster.gameday.serve.kept import Kept
-    from cluster.gameday.serve.program import serve as serve_record
-    from cluster.gameday.serve.service import Wishes
     from cluster.runtime import embedded
+    from cluster.serve.kept import Kept
+    from cluster.serve.program import serve as serve_record
+    from cluster.serve.service import Wishes
 
     if not only_here(options.listen) and options.anybody:
         raise InputError("--accept-any-credentials would let anybody in who reaches this machine", hint=NAMED_KEYS)

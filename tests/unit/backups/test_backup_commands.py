@@ -15,8 +15,8 @@ from chaos import cli
 from cluster.gameday.commands.backups.client import ApiClient, moment, when
 from cluster.gameday.commands.backups.import_table import define
 from cluster.gameday.commands.backups.places import LocalFiles
-from cluster.gameday.serve.seeding import Seed, seed
 from cluster.gameday.tables import Tables
+from cluster.serve.seeding import Seed, seed
 from tests.helpers.embedded import client_of, serving
 
 pytestmark = pytest.mark.long

@@ -9,10 +9,10 @@ from dataclasses import replace
 import pytest
 
 from blackstart.errors import PlatformError
-from cluster.gameday.serve.ad_hoc import FaultRequest
-from cluster.gameday.serve.service import Service, Wishes
 from cluster.node.replicas.replica import Replica
 from cluster.runtime import embedded
+from cluster.serve.ad_hoc import FaultRequest
+from cluster.serve.service import Service, Wishes
 from cluster.sim.client import ErrorAnswer, NoAnswer, SimClient
 from cluster.sim.collector import rare_collections
 from cluster.topology import load

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.gameday.serve.api import respond
+from cluster.serve.api import respond
 
 
 @pytest.mark.parametrize("body", [b'{"with": {"x": ' + b"[" * 100_000, b'{"action": "\xff"}'], ids=["deep", "no-utf-8"])

@@ -3,10 +3,10 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-from cluster.gameday.serve.ad_hoc import FaultRequest
-from cluster.gameday.serve.api import respond
-from cluster.gameday.serve.service import Service
 from cluster.runtime import embedded
+from cluster.serve.ad_hoc import FaultRequest
+from cluster.serve.api import respond
+from cluster.serve.service import Service
 from cluster.sim.client import SimClient
 from cluster.topology import load
 

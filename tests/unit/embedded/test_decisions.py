@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from cluster.gameday.serve.decisions import IN_MEMORY_MIN, Decisions, Origin, WitnessedDecision
+from cluster.serve.decisions import IN_MEMORY_MIN, Decisions, Origin, WitnessedDecision
 from cluster.store.content import Spilled
 
 

@@ -14,8 +14,8 @@ import pytest
 from blackstart.errors import InputError
 from chaos.machines import state_dir
 from cluster.embedded.kept import KeptFiles, Syncs
-from cluster.gameday.serve.kept import Kept
 from cluster.runtime import embedded
+from cluster.serve.kept import Kept
 from cluster.store.memory import MemoryDisk
 from cluster.topology import load
 from cluster.world import DiskFailed

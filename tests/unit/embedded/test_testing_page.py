@@ -13,9 +13,9 @@ import pytest
 import yaml
 
 from cluster.core.api_faults import KINDS
-from cluster.gameday.serve.ad_hoc import FaultRequest, InForce
-from cluster.gameday.serve.answers import COUNTS, ActiveAnswers, WantedAnswer
-from cluster.gameday.serve.witness import WitnessVerdict
+from cluster.serve.ad_hoc import FaultRequest, InForce
+from cluster.serve.answers import COUNTS, ActiveAnswers, WantedAnswer
+from cluster.serve.witness import WitnessVerdict
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 BLOCKS = re.findall(r"```python\n# (\S+)[^\n]*\n(.*?)```", (DOCS / "applications/dynamodb.md").read_text(), re.S)

@@ -28,11 +28,11 @@ from cluster import serving
 from cluster.gameday.commands.cluster.reach import described, show_reach
 from cluster.gameday.commands.plants import for_game_days
 from cluster.gameday.plants import DIRECTORY
-from cluster.gameday.serve import PROGRAM
-from cluster.gameday.serve.kept import Kept
 from cluster.gameday.supervisor.address import address_of
 from cluster.gameday.supervisor.process import directory_of, end_keeper, keeper_of
 from cluster.runtime import Cluster, Runtime, embedded
+from cluster.serve import PROGRAM
+from cluster.serve.kept import Kept
 from cluster.topology import Topology, load
 
 CALL_TIMEOUT_S = 2.0

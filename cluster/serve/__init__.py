@@ -2,5 +2,5 @@
 
 from typing import Final
 
-PROGRAM: Final = ("python", "-m", "cluster.gameday.serve")
+PROGRAM: Final = ("python", "-m", "cluster.serve")
 """Server command, without the cluster id; for :meth:`cluster.runtime.embedded.EmbeddedRuntime.up`."""

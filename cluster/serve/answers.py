@@ -18,7 +18,7 @@ from cluster.api.tables import ACCOUNT
 from cluster.node.rpc import RpcError
 
 if TYPE_CHECKING:
-    from cluster.gameday.serve.calls import CallLog
+    from cluster.serve.calls import CallLog
     from cluster.sim.simulation import Simulation
 
 LASTING_S: Final = 600.0

@@ -25,17 +25,17 @@ from cluster.embedded.gate import Way
 from cluster.embedded.live import LiveSimulation, client_of
 from cluster.embedded.sockets import LOOPBACK
 from cluster.embedded.web import Desk, WaitingRequest
-from cluster.gameday.serve.accounts import Accounts
-from cluster.gameday.serve.answers import BadRequests
-from cluster.gameday.serve.condition import LOOK_S as GLANCE_S
-from cluster.gameday.serve.condition import Condition
-from cluster.gameday.serve.witness import Witness
 from cluster.gameday.simulated.scrub import SimReader
 from cluster.node.config import Limits, Peer, load
 from cluster.node.metrics import NodeMetrics, scraped
 from cluster.node.process import Node
 from cluster.node.router.node import Router
 from cluster.runtime import embedded, state
+from cluster.serve.accounts import Accounts
+from cluster.serve.answers import BadRequests
+from cluster.serve.condition import LOOK_S as GLANCE_S
+from cluster.serve.condition import Condition
+from cluster.serve.witness import Witness
 from cluster.sim.collector import rare_collections
 from cluster.sim.deploy import grow, start
 from cluster.sim.objects import ROLE
@@ -44,9 +44,9 @@ from cluster.store.memory import DISK_BYTES
 
 if TYPE_CHECKING:
     from cluster.gameday.plants import Planted
-    from cluster.gameday.serve.ad_hoc import FaultsByHand
     from cluster.node.config import NodeConfig
     from cluster.runtime.state import ClusterState
+    from cluster.serve.ad_hoc import FaultsByHand
     from cluster.sim.world import SimWorld
 
 START_S: Final = 30.0
@@ -135,7 +135,7 @@ class Service:
         if self._faults is None:
             from blackstart.nodes import NodeRef
             from cluster.gameday.planning.prepare import in_regions
-            from cluster.gameday.serve.ad_hoc import FaultsByHand
+            from cluster.serve.ad_hoc import FaultsByHand
 
             nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in self.record.nodes.values()]
             nodes = in_regions(nodes, self.record.topology)
@@ -184,7 +184,7 @@ class Service:
         write_private(embedded.ways_of(record), msgspec.json.encode(ways))
 
     def _seed(self) -> None:
-        from cluster.gameday.serve.seeding import Seed, seed
+        from cluster.serve.seeding import Seed, seed
 
         tables = self.accounts.tables(self.record.access_key)
         kept = tables.names()  # from an earlier start with --data

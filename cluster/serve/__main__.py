@@ -1,12 +1,12 @@
-"""``python -m cluster.gameday.serve [DATA] CLUSTER``: serves an embedded cluster, from its directory if it has one."""
+"""``python -m cluster.serve [DATA] CLUSTER``: serves an embedded cluster, from its directory if it has one."""
 
 import sys
 from pathlib import Path
 
-from cluster.gameday.serve.kept import Kept
-from cluster.gameday.serve.program import serve
-from cluster.gameday.serve.service import Wishes
 from cluster.runtime import state
+from cluster.serve.kept import Kept
+from cluster.serve.program import serve
+from cluster.serve.service import Wishes
 
 if __name__ == "__main__":
     *data, cluster_id = sys.argv[1:]

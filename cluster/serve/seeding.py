@@ -10,8 +10,8 @@ import msgspec
 
 from blackstart.errors import InputError
 from cluster.gameday.item_sources import valid_items
-from cluster.gameday.serve.templates import tables_in
 from cluster.gameday.tables import Tables
+from cluster.serve.templates import tables_in
 from cluster.wire.item_files.reading import FileFormat
 
 

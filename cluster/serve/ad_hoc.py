@@ -23,8 +23,8 @@ from cluster.node.config import Peer
 if TYPE_CHECKING:
     import asyncio
 
-    from cluster.gameday.serve.condition import Condition
     from cluster.node.process import Node
+    from cluster.serve.condition import Condition
     from cluster.sim.simulation import Simulation
 
 FIRST_VIEW_S: Final = 5.0

@@ -13,12 +13,12 @@ from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT, owner_of
 from cluster.core.access.directory import USER_KEY
 from cluster.core.expiry import expiry_of
-from cluster.gameday.serve import inner_client
-from cluster.gameday.serve.calls import CallLog
 from cluster.gameday.tables import Tables
 from cluster.node.replicas.term import Term
 from cluster.node.router.node import Router
 from cluster.node.storage.node import StorageNode
+from cluster.serve import inner_client
+from cluster.serve.calls import CallLog
 
 if TYPE_CHECKING:
     from cluster.node.process import Node

@@ -28,11 +28,11 @@ from cluster.core.commands import Command
 from cluster.core.items import image_body, image_stamp
 from cluster.core.shape import is_index_table
 from cluster.core.transactions import PrepareItems
-from cluster.gameday.serve.decisions import Decisions, Origin, WitnessedDecision
-from cluster.gameday.serve.inner_client import INTERNAL
 from cluster.node.control.node import ControlPlaneNode
 from cluster.node.router.node import Router
 from cluster.node.storage.node import StorageNode
+from cluster.serve.decisions import Decisions, Origin, WitnessedDecision
+from cluster.serve.inner_client import INTERNAL
 
 if TYPE_CHECKING:
     from cluster.node.process import Node

@@ -13,13 +13,13 @@ import msgspec
 from blackstart._shared.prometheus import CONTENT_TYPE
 from blackstart.errors import BlackstartError, InputError
 from cluster.embedded.web import Text
-from cluster.gameday.serve.answers import UnknownAnswer, WantedAnswer
 from cluster.gameday.tables import Table
+from cluster.serve.answers import UnknownAnswer, WantedAnswer
 
 if TYPE_CHECKING:
     from cluster.embedded.web import WaitingRequest
-    from cluster.gameday.serve.ad_hoc import FaultsByHand
-    from cluster.gameday.serve.service import Service
+    from cluster.serve.ad_hoc import FaultsByHand
+    from cluster.serve.service import Service
 
 Answer = tuple[int, Any]
 
@@ -126,7 +126,7 @@ def _of_account(service: Service, method: str, key: str, what: str, body: bytes)
             else:
                 service.drop_account(key)  # which is much faster
         case "POST", "seed":
-            from cluster.gameday.serve.seeding import Seed, seed
+            from cluster.serve.seeding import Seed, seed
 
             seed(accounts.tables(key), msgspec.json.decode(body, type=list[Seed]))
             return {"tables": accounts.settle(key)}
@@ -143,7 +143,7 @@ def inject(faults: FaultsByHand, body: bytes) -> Answer:
     """Inject a fault; 409 if it exceeds the blast radius."""
     from chaos.nemesis.one_fault import by_hand
     from chaos.planning.guard import BeyondBudget
-    from cluster.gameday.serve.ad_hoc import FaultRequest
+    from cluster.serve.ad_hoc import FaultRequest
 
     try:
         return 201, faults.inject(msgspec.json.decode(body, type=FaultRequest))

@@ -1,4 +1,4 @@
-"""The program of an embedded cluster: ``python -m cluster.gameday.serve CLUSTER``, or ``blackstart serve`` in a
+"""The program of an embedded cluster: ``python -m cluster.serve CLUSTER``, or ``blackstart serve`` in a
 terminal."""
 
 from __future__ import annotations
@@ -8,9 +8,9 @@ import signal
 from collections.abc import Callable
 from types import FrameType
 
-from cluster.gameday.serve.api import respond
-from cluster.gameday.serve.service import NO_WISHES, Service, Wishes
 from cluster.runtime.state import ClusterState
+from cluster.serve.api import respond
+from cluster.serve.service import NO_WISHES, Service, Wishes
 
 
 def serve(

@@ -128,7 +128,7 @@ STEPS = {
             "game-days",
             10,
             slow("tests/e2e/test_game_days.py tests/e2e/test_suite.py"),
-            "canaries/dynamodb chaos/commands/operating cluster/gameday loadgen/dynamodb",
+            "canaries/dynamodb chaos/commands/operating cluster/{admin,commands,gameday,monitoring} loadgen/dynamodb",
         ),
         Step(
             "locustfiles",
@@ -156,7 +156,7 @@ STEPS = {
             "integration",
             13,
             slow(f"-n 2 --dist loadfile tests/integration --ignore=tests/integration/hosts --ignore={POWER_CUTS}"),
-            "chaos/{faults,machines,nemesis} cluster/{growth.py,runtime} cluster/gameday/{commands/cluster,selftest}",
+            "chaos/{faults,machines,nemesis} cluster/{commands/cluster,growth.py,runtime,selftest}",
         ),
         Step("hosts", 7, slow("-n 2 tests/integration/hosts"), "chaos/machines/ssh docs/game-days/hosts.md"),
         Step("served-power-cuts", 2, slow(POWER_CUTS), "cluster/{embedded/kept.py,serve/kept.py}"),

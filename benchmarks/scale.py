@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.closed_loop import TIMEOUTS
 from benchmarks.subjects.backups import ITEM_BYTES, TABLE, definition, item_of, make_table, restore_figures, started
-from cluster.gameday.commands.backups.client import ApiClient
+from cluster.commands.backups.client import ApiClient
 from cluster.runtime.control import Control, ControlError
 from cluster.wire.json import encode
 from loadgen.address import Address

@@ -19,13 +19,13 @@ from typing import Any
 from benchmarks.closed_loop import TIMEOUTS
 from benchmarks.requests import REQUESTS, Items
 from cluster import topology
+from cluster.commands.backups.client import ApiClient
+from cluster.commands.backups.import_table import define
 from cluster.core import archive
 from cluster.core.backups.tasks import copy_prefix
 from cluster.core.items import pack_image
 from cluster.core.keys import KeyAttribute, KeySchema, encode_key
 from cluster.core.splits.lineage import Range
-from cluster.gameday.commands.backups.client import ApiClient
-from cluster.gameday.commands.backups.import_table import define
 from cluster.gameday.evidence.scrub import reader_of
 from cluster.node.storage.backups.archived_log import PART_BYTES
 from cluster.runtime import choose

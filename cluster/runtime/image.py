@@ -16,9 +16,11 @@ NODE_CODE = ("cluster/", "blackstart/__init__.py", "blackstart/_shared/")
 CONTROLLER_ONLY = (
     "blackstart/_shared/documents",
     "blackstart/_shared/phrases.py",
+    "cluster/commands",
     "cluster/explore",
     "cluster/gameday",
     "cluster/runtime",
+    "cluster/selftest",
     "cluster/serve/",
     "cluster/sim",
     "cluster/specs",

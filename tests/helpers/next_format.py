@@ -8,7 +8,7 @@ from cluster.core.formats import OLDEST
 
 NEXT = OLDEST + 1
 READERS_OF_NEWEST = (
-    "cluster.gameday.commands.cluster.formats",
+    "cluster.commands.cluster.formats",
     "cluster.explore.settled",
     "cluster.node.control.activation",
     "cluster.node.process",

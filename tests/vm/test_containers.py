@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from cluster.gameday.selftest import testable as revertible
+from cluster.selftest import testable as revertible
 from tests.helpers.blackstart import wait_until
 from tests.vm.guest import booted
 from tests.vm.image import VENV

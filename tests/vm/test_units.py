@@ -11,7 +11,7 @@ from blackstart.fault import Spec
 from chaos.faults.registry import faults
 from chaos.machines.registry import connect, release
 from chaos.systems.resolve import find
-from cluster.gameday.selftest import testable as revertible
+from cluster.selftest import testable as revertible
 from tests.helpers.blackstart import wait_until
 from tests.helpers.platform import machines
 from tests.vm.guest import booted

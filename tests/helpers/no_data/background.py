@@ -11,8 +11,8 @@ from typing import Any
 
 from blackstart.nodes import NodeRef
 from canaries.history.whereabouts import announce
+from cluster.commands.scrub import judge
 from cluster.core.formats import NEWEST
-from cluster.gameday.commands.scrub import judge
 from cluster.gameday.evidence.scrub import ScrubTarget, partitions, scrub_one
 from cluster.gameday.releases.decide import Observation
 from cluster.gameday.releases.deployer import Deployer, Surroundings

@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from chaos.systems.environment import TargetFileEnvironment
-from cluster.gameday.environment import ClusterEnvironment
+from cluster.commands.environment import ClusterEnvironment
 from tests.helpers.places import DOCS
 from tests.helpers.platform.systems import keeps_the_contract, play
 

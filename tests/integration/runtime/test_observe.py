@@ -9,7 +9,7 @@ from urllib.parse import quote
 import psutil
 import pytest
 
-from cluster.gameday.commands.cluster.up import refused
+from cluster.commands.cluster.up import refused
 from cluster.topology import load
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.programs import needs

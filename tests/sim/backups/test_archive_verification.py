@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.gameday.commands.cluster.status import checks_of
+from cluster.commands.cluster.status import checks_of
 from cluster.node.config import Limits, ScrubConfig
 from cluster.node.metrics import NodeMetrics, scraped
 from tests.helpers.backups import ArchivedScene

@@ -15,6 +15,7 @@ import pytest
 
 from blackstart.errors import InputError
 from chaos import cli
+from cluster.commands.explore import _played_by_kind
 from cluster.explore import coverage, workers
 from cluster.explore.cluster import ExploredCluster
 from cluster.explore.faults import ExploredFaults
@@ -26,7 +27,6 @@ from cluster.explore.play import PROGRESS_S, PROPERTIES, _judge, play
 from cluster.explore.scenario import ARCHIVE, FAULTS, LEADER, NODES_MAX, OPERATIONS, Action, Scenario
 from cluster.explore.shrink import shrink
 from cluster.gameday import plants
-from cluster.gameday.commands.explore import _played_by_kind
 from cluster.node.replicas.incarnation import incarnation_of
 from cluster.sim import properties
 from cluster.sim.simulation import Simulation

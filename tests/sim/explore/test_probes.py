@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from blackstart.errors import InputError
 from chaos import cli
+from cluster.commands import explore as command
 from cluster.core import probes
 from cluster.explore import workers
 from cluster.explore.faults import ExploredFaults
@@ -21,7 +22,6 @@ from cluster.explore.language.file import from_yaml, to_yaml
 from cluster.explore.play import Finding, play
 from cluster.explore.scenario import HIT, Action, Scenario, Trigger
 from cluster.explore.subjects.knobs import KNOBS
-from cluster.gameday.commands import explore as command
 from cluster.node.config import Limits
 from cluster.node.control.state import ControlState, NotActing
 from cluster.sim.probes import DISTURBANCES_MAX, MESSAGE_DELAYS_S, Buggify

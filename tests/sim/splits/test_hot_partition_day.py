@@ -8,7 +8,7 @@ import pytest
 
 from canaries.dashboard.state import PageState
 from chaos import cli
-from cluster.gameday.commands.cluster.status import partition_rows, who_leads
+from cluster.commands.cluster.status import partition_rows, who_leads
 from cluster.gameday.evidence.scrub import PlacedGroup, through_splits
 from cluster.gameday.reports.partitions import place_finder, places
 from cluster.node.control.splits.planner import SplitPlanner

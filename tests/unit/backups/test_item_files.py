@@ -8,7 +8,7 @@ import json
 
 import pytest
 
-from cluster.gameday.commands.backups.import_table import define
+from cluster.commands.backups.import_table import define
 from cluster.wire.item_files.found import UnreadableFile
 from cluster.wire.item_files.reading import ANY_JSON, CSV, ION, JSON, FileFormat, read_items
 

@@ -6,7 +6,7 @@ import boto3
 import pytest
 
 from blackstart.errors import InputError
-from cluster.gameday.commands.cluster.grow import parse
+from cluster.commands.cluster.grow import parse
 from cluster.growth import plan_growth
 from cluster.topology import load
 from tests.helpers.blackstart import Blackstart

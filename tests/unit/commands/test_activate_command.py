@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from chaos.cli import run
+from cluster.commands import ownership
+from cluster.commands.cluster.formats import describe_format, format_of
 from cluster.core.formats import OLDEST
-from cluster.gameday.commands import ownership
-from cluster.gameday.commands.cluster.formats import describe_format, format_of
 from cluster.runtime.control import RemoteError, Unreachable
 from tests.helpers.next_format import NEXT, bring_next_format
 
@@ -89,9 +89,9 @@ def activate(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
         monkeypatch.setattr(ownership, "allow", lambda *asked, **how: None)
         monkeypatch.setattr("cluster.runtime.attach", lambda cluster_id: made)
         monkeypatch.setattr("cluster.gameday.releases.raising.old_format", lambda cluster: None)
-        monkeypatch.setattr("cluster.gameday.commands.cluster.formats.Control", lambda *args: Nodes(**said))
-        monkeypatch.setattr("cluster.gameday.commands.cluster.leader.RETRY_S", 0.0)
-        monkeypatch.setattr("cluster.gameday.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
+        monkeypatch.setattr("cluster.commands.cluster.formats.Control", lambda *args: Nodes(**said))
+        monkeypatch.setattr("cluster.commands.cluster.leader.RETRY_S", 0.0)
+        monkeypatch.setattr("cluster.commands.cluster.leader.ELECTION_TIMEOUT_S", 0.05)
         return run(["cluster", "activate", *flags])
 
     return play

@@ -13,9 +13,9 @@ from rich.console import Console
 
 from chaos import cli
 from cluster import runtime
-from cluster.gameday.commands.cluster import up as cluster_up
-from cluster.gameday.commands.cluster.reach import SNIPPET
-from cluster.gameday.commands.cluster.status import (
+from cluster.commands.cluster import up as cluster_up
+from cluster.commands.cluster.reach import SNIPPET
+from cluster.commands.cluster.status import (
     lack_of_sound_copies,
     partition_rows,
     range_of,

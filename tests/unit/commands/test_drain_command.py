@@ -12,8 +12,8 @@ from rich.console import Console
 
 import cluster.runtime.control
 from chaos.cli import run
-from cluster.gameday.commands import ownership
-from cluster.gameday.commands.cluster.status import show_status
+from cluster.commands import ownership
+from cluster.commands.cluster.status import show_status
 from cluster.gameday.faults import drain
 from cluster.runtime.control import RemoteError, Unreachable
 from cluster.topology import load

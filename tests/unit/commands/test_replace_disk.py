@@ -4,8 +4,8 @@ import boto3
 import pytest
 
 from chaos.cli import run
-from cluster.gameday.commands import ownership
-from cluster.gameday.commands.cluster.disks import replace
+from cluster.commands import ownership
+from cluster.commands.cluster.disks import replace
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.embedded import KEYED, client_of, serving
 

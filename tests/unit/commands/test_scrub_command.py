@@ -12,7 +12,7 @@ import pytest
 from rich.console import Console
 
 from chaos.cli import run
-from cluster.gameday.commands.scrub import damage_since_last, judge, show
+from cluster.commands.scrub import damage_since_last, judge, show
 from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
 
@@ -99,9 +99,9 @@ def stand_in(monkeypatch: pytest.MonkeyPatch, done: Scrub, directory: Path, *nod
     cluster: Any = SimpleNamespace(
         topology=SimpleNamespace(regions={}), id="bs000001", nodes=there, peers={}, key=b"k" * 32, state_dir=directory
     )
-    monkeypatch.setattr("cluster.gameday.commands.scrub.attach_to_change", lambda asked, force: cluster)
+    monkeypatch.setattr("cluster.commands.scrub.attach_to_change", lambda asked, force: cluster)
     monkeypatch.setattr("cluster.gameday.evidence.scrub.reader_of", lambda asked: None)
-    monkeypatch.setattr("cluster.gameday.commands.scrub.run_scrub", lambda *args, **options: done)
+    monkeypatch.setattr("cluster.commands.scrub.run_scrub", lambda *args, **options: done)
 
 
 CASES = {

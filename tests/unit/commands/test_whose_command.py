@@ -175,7 +175,7 @@ def test_at_the_terminal_somebody_is_asked(
     machine: Machine, monkeypatch: pytest.MonkeyPatch, answer: bool, code: int
 ) -> None:
     theirs = machine.game_day("one")
-    monkeypatch.setattr("cluster.gameday.commands.ownership.at_terminal", lambda: True)
+    monkeypatch.setattr("cluster.commands.ownership.at_terminal", lambda: True)
     monkeypatch.setattr("typer.confirm", lambda text, err: answer)
     assert run(["cluster", "down", theirs]) == code
     assert machine.touched == [theirs] * answer

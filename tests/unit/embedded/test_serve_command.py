@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from chaos.cli import load_command, run
-from cluster.gameday.commands import serving
+from cluster.commands import serving
 from cluster.topology import DIRECTORY, LEAN, load
 
 

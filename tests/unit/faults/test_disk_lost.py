@@ -22,10 +22,10 @@ from chaos.machines.record import TargetRecord
 from chaos.nemesis.one_fault import one_action_playbook
 from chaos.planning.plan import make_plan
 from chaos.systems.resolve import refuse_impossible
+from cluster.commands.environment import ClusterEnvironment
 from cluster.explore.scenario import extra_faults
-from cluster.gameday.environment import ClusterEnvironment
 from cluster.gameday.planning.prepare import prepare
-from cluster.gameday.selftest import testable as self_tested
+from cluster.selftest import testable as self_tested
 from cluster.sim.simulation import Simulation
 from tests.helpers.platform.machines import PaperMachine, inject
 from tests.helpers.platform.simulator import simulated
@@ -91,7 +91,7 @@ def test_our_database_on_other_machines_refuses_the_plan(tmp_path, monkeypatch, 
     (tmp_path / "day.yaml").write_text(json.dumps(day | {"safety": {"unsafe": True}}))
     prepared = prepare(str(tmp_path / "day.yaml"))
     monkeypatch.setattr(
-        "cluster.gameday.environment.topology_of", lambda _: SimpleNamespace(engines=where == "engines")
+        "cluster.commands.environment.topology_of", lambda _: SimpleNamespace(engines=where == "engines")
     )
     runtime = "docker" if where == "engines" else where
     with pytest.raises(InputError, match=WHY):

@@ -167,6 +167,6 @@ def test_a_fault_whose_trial_cannot_run_is_not_approved(tmp_path, capsys, monkey
     monkeypatch.setitem(hostops.OPS, "try_abort", fail)
     assert cli.run(["plan", day(tmp_path, "disk-read-only"), "--runtime", "local"]) == 2
     assert "no free loop device" in said(capsys)
-    monkeypatch.setattr("cluster.gameday.environment.choose", lambda: SimpleNamespace(kind="local"))
+    monkeypatch.setattr("cluster.commands.environment.choose", lambda: SimpleNamespace(kind="local"))
     assert cli.run(["plan", day(tmp_path, "disk-read-only")]) == 0
     assert "would choose the runtime local, and refuse" in said(capsys)

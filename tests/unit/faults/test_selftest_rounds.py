@@ -5,7 +5,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from blackstart.errors import PlatformError
-from cluster.gameday import selftest
+from cluster import selftest
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.gameday.commands.load import _shown
+from cluster.commands.load import _shown
 from loadgen.dynamodb.translate import RecordedOutcome
 from loadgen.dynamodb.workers import Merger
 from loadgen.stats import LoadSecond, OutcomeName, bucket_ms, bucket_of, percentile_ms

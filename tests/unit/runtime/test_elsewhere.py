@@ -13,7 +13,7 @@ import pytest
 from chaos.machines import claims
 from chaos.machines.docker.engine import LABEL
 from cluster import runtime, topology
-from cluster.gameday.commands import ownership
+from cluster.commands import ownership
 from cluster.runtime import local, state
 from cluster.runtime.docker import DockerRuntime
 from cluster.runtime.elsewhere import Trace

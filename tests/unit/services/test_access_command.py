@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 
 from blackstart.errors import InputError
 from chaos.cli import run
-from cluster.gameday.commands.access import check_policy
+from cluster.commands.access import check_policy
 from tests.helpers.embedded import KEYED, ONCE, client_of, serving
 from tests.helpers.places import DOCS
 from tests.helpers.services.access import allow, policy

@@ -18,8 +18,8 @@ from typing import Any
 import pytest
 
 from blackstart.errors import InputError
-from cluster.gameday.commands.backups import places
-from cluster.gameday.commands.cluster import recover
+from cluster.commands.backups import places
+from cluster.commands.cluster import recover
 from cluster.store.objects import InThreads, Objects
 from cluster.world import ObjectFailed
 from tests.helpers.places import ROOT

@@ -25,7 +25,7 @@ from chaos.kubernetes import worker
 from chaos.machines.docker import engine
 from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import Question
-from cluster.gameday.commands.cluster import up
+from cluster.commands.cluster import up
 from cluster.gameday.supervisor import observers
 from cluster.runtime import bucket, embedded
 from loadgen import urls

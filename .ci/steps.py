@@ -122,7 +122,7 @@ STEPS = {
             "playbooks-local",
             15,
             slow(f"{PLAYBOOKS} -k local", "slow and not alone"),
-            "cluster/{real,runtime/local.py} cluster/gameday/{faults,machines,supervisor}",
+            "cluster/{real,runtime/local.py,supervisor} cluster/gameday/{faults,machines}",
         ),
         Step(
             "game-days",

@@ -88,7 +88,7 @@ class Database(Deployer):
         return run_selftest(kinds, runtime, flags, as_json=as_json)
 
     def monitor_target(self, cluster: str | None, *, force: bool) -> MonitorTarget:
-        from cluster.gameday.monitoring.cluster_observer import cluster_target
+        from cluster.monitoring.cluster_observer import cluster_target
 
         return cluster_target(attach_to_change(cluster, force=force))
 

@@ -18,9 +18,9 @@ from chaos.machines.agent.processes import command_line
 from chaos.machines.claims import BY_HAND, GAME_DAY, SERVED, WITH_PARENT, Claim, Use
 from cluster import runtime
 from cluster.gameday.releases.raising import refuse_if_old
-from cluster.gameday.supervisor.process import keeper_of
 from cluster.runtime import state
 from cluster.runtime.base import Cluster
+from cluster.supervisor.process import keeper_of
 
 ClusterId = Annotated[
     str | None,

@@ -12,6 +12,8 @@ from random import Random
 from typing import Any, Final
 
 from blackstart.errors import InputError
+from cluster.admin import recovery
+from cluster.admin.recovery import CONTROL, REFUSE, STOP, STORAGE
 from cluster.core.archive import LOG, first_of, generation_of, object_name
 from cluster.core.backups.retention import is_of_a_chain
 from cluster.core.side import is_side
@@ -21,8 +23,6 @@ from cluster.explore.database import TABLE
 from cluster.explore.recovering import Inspection
 from cluster.explore.settled import rows_of, unfinished
 from cluster.explore.subjects import repair
-from cluster.gameday import recovery
-from cluster.gameday.recovery import CONTROL, REFUSE, STOP, STORAGE
 from cluster.node.inventory import Inventory, NothingArchived
 from cluster.node.rpc import RpcError
 from cluster.sim.simulation import ConditionNotMet

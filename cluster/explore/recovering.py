@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
+from cluster.admin import recovery
+from cluster.admin.recovery import CONTROL, STORAGE, Answers, Survivors
 from cluster.core.remains import RestoreSource
-from cluster.gameday import recovery
-from cluster.gameday.recovery import CONTROL, STORAGE, Answers, Survivors
 from cluster.node.config import NodeConfig
 from cluster.node.inventory import Inventory, take_inventory
 from cluster.node.rpc import RpcError

@@ -14,9 +14,9 @@ from chaos.machines import claims, state_dir
 from chaos.nemesis.journal import Journal
 from chaos.nemesis.leftovers import OwnerMarks, Snapshot, collect
 from chaos.planning.prepare import Prepared
+from cluster.gameday.damage import announce_ledger
 from cluster.gameday.deployed import ClusterSystem, Progress
 from cluster.gameday.machines.cluster import machine_of
-from cluster.gameday.monitoring.damage import announce_ledger
 from cluster.runtime.base import Cluster
 from loadgen.dynamodb.table import Admin, TableFailed
 

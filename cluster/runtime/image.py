@@ -16,14 +16,17 @@ NODE_CODE = ("cluster/", "blackstart/__init__.py", "blackstart/_shared/")
 CONTROLLER_ONLY = (
     "blackstart/_shared/documents",
     "blackstart/_shared/phrases.py",
+    "cluster/admin",
     "cluster/commands",
     "cluster/explore",
     "cluster/gameday",
+    "cluster/monitoring",
     "cluster/runtime",
     "cluster/selftest",
     "cluster/serve/",
     "cluster/sim",
     "cluster/specs",
+    "cluster/supervisor",
     "cluster/topology.py",
 )
 """Not in a node's image: a change there rebuilds nothing."""

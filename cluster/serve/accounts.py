@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Final
 
 from blackstart._shared.aws.signing import Signer, amz_date
 from blackstart.errors import PlatformError
+from cluster.admin.tables import Tables
 from cluster.api.accounts import account_of
 from cluster.api.tables import ACCOUNT, owner_of
 from cluster.core.access.directory import USER_KEY
 from cluster.core.expiry import expiry_of
-from cluster.gameday.tables import Tables
 from cluster.node.replicas.term import Term
 from cluster.node.router.node import Router
 from cluster.node.storage.node import StorageNode

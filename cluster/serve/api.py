@@ -12,8 +12,8 @@ import msgspec
 
 from blackstart._shared.prometheus import CONTENT_TYPE
 from blackstart.errors import BlackstartError, InputError
+from cluster.admin.tables import Table
 from cluster.embedded.web import Text
-from cluster.gameday.tables import Table
 from cluster.serve.answers import UnknownAnswer, WantedAnswer
 
 if TYPE_CHECKING:

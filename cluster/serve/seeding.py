@@ -9,8 +9,8 @@ from typing import IO
 import msgspec
 
 from blackstart.errors import InputError
-from cluster.gameday.item_sources import valid_items
-from cluster.gameday.tables import Tables
+from cluster.admin.item_sources import valid_items
+from cluster.admin.tables import Tables
 from cluster.serve.templates import tables_in
 from cluster.wire.item_files.reading import FileFormat
 

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from blackstart.errors import InputError
-from cluster.gameday.tables import Json, Table
+from cluster.admin.tables import Json, Table
 
 SIMPLE = "AWS::Serverless::SimpleTable"
 TYPES = ("AWS::DynamoDB::Table", "AWS::DynamoDB::GlobalTable", SIMPLE)

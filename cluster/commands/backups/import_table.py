@@ -16,13 +16,13 @@ from blackstart._shared.command_line.terminal import console
 from blackstart._shared.phrases import counted
 from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.progress import working
+from cluster.admin.item_sources import FORMATS, valid_items
+from cluster.admin.tables import Tables
 from cluster.api import create_table
 from cluster.commands.backups.client import ApiClient, ApiRefused, Json, RegionOption, tell
 from cluster.commands.backups.places import BUCKET, staging, user_files
 from cluster.commands.ownership import attach_to_change
 from cluster.core.errors import ApiError
-from cluster.gameday.item_sources import FORMATS, valid_items
-from cluster.gameday.tables import Tables
 from cluster.wire.item_files.reading import JSON, FileFormat
 from cluster.wire.json import encode
 

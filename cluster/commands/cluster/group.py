@@ -15,7 +15,7 @@ from cluster import runtime as runtimes
 from cluster.commands import ownership
 from cluster.commands.cluster import deploy, disks, drains, formats, grow, recover, status, up
 from cluster.commands.ownership import ClusterId
-from cluster.gameday.supervisor.process import end_keeper
+from cluster.supervisor.process import end_keeper
 
 app = typer.Typer(add_completion=False, help="Start, inspect and stop a cluster.")
 

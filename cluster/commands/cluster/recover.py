@@ -1,7 +1,7 @@
 """``blackstart cluster recover``: restore a cluster from its archive after the loss of its disks.
 
 Inspection comes first: stopped nodes are started, since their disks may be intact, and every archived object is read.
-If :mod:`cluster.gameday.recovery` agrees, the disks are replaced, the archived catalog is loaded, and the control
+If :mod:`cluster.admin.recovery` agrees, the disks are replaced, the archived catalog is loaded, and the control
 plane does the rest (:mod:`cluster.node.control.restoration`).
 """
 
@@ -26,12 +26,7 @@ from blackstart.errors import InputError, Interrupted, PlatformError
 from chaos.commands.progress import working
 from chaos.machines.agent.host import HostError
 from cluster import runtime
-from cluster.commands import ownership
-from cluster.commands.cluster.leader import call_leader
-from cluster.commands.cluster.status import warn_of_archive
-from cluster.commands.cluster.up import wait_serving
-from cluster.core.formats import OLDEST
-from cluster.gameday.recovery import (
+from cluster.admin.recovery import (
     CONTROL,
     GAPS,
     REFUSE,
@@ -48,6 +43,11 @@ from cluster.gameday.recovery import (
     judge,
     lost_writes,
 )
+from cluster.commands import ownership
+from cluster.commands.cluster.leader import call_leader
+from cluster.commands.cluster.status import warn_of_archive
+from cluster.commands.cluster.up import wait_serving
+from cluster.core.formats import OLDEST
 from cluster.runtime.control import Control, ControlError, RemoteError
 from cluster.runtime.state import ClusterState
 from cluster.world import ObjectFailed

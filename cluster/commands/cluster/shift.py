@@ -8,10 +8,10 @@ from blackstart._shared.command_line.terminal import results
 from blackstart._shared.phrases import listed, span
 from blackstart.errors import InputError
 from chaos.machines.claims import current_user
-from cluster.gameday.supervisor.address import balanced
-from cluster.gameday.supervisor.process import shift_file_of
 from cluster.runtime.base import Cluster
 from cluster.runtime.shift import LEASE_S, read_shift, write_shift
+from cluster.supervisor.address import balanced
+from cluster.supervisor.process import shift_file_of
 from reports.rundir.clock import boot_s
 
 

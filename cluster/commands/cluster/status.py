@@ -28,11 +28,11 @@ from cluster.core.archive import SEGMENT_BYTES
 from cluster.core.backups import room
 from cluster.core.keys import HASH_BYTES
 from cluster.gameday.releases.raising import refuse_if_old
-from cluster.gameday.supervisor.address import address_of
-from cluster.gameday.supervisor.process import shift_file_of
 from cluster.gameday.watch import placement
 from cluster.runtime.control import Control, ControlError
 from cluster.runtime.shift import read_shift
+from cluster.supervisor.address import address_of
+from cluster.supervisor.process import shift_file_of
 from cluster.world import ObjectFailed
 from reports.rundir.clock import boot_s
 

@@ -28,11 +28,11 @@ from cluster import serving
 from cluster.commands.cluster.reach import described, show_reach
 from cluster.commands.plants import for_game_days
 from cluster.gameday.plants import DIRECTORY
-from cluster.gameday.supervisor.address import address_of
-from cluster.gameday.supervisor.process import directory_of, end_keeper, keeper_of
 from cluster.runtime import Cluster, Runtime, embedded
 from cluster.serve import PROGRAM
 from cluster.serve.kept import Kept
+from cluster.supervisor.address import address_of
+from cluster.supervisor.process import directory_of, end_keeper, keeper_of
 from cluster.topology import Topology, load
 
 CALL_TIMEOUT_S = 2.0
@@ -82,7 +82,7 @@ def up(
     """Start a cluster, wait until it serves, and print how to reach it."""
     if data is not None and runtime not in (None, "embedded"):
         raise InputError("--data is for --runtime embedded", hint="Other clusters keep their disks until they go down.")
-    from cluster.gameday.supervisor import observers
+    from cluster.supervisor import observers
 
     kind, chosen = choose(
         "embedded" if data else runtime, topology, remote.flags_of(context, namespace, image, storage_class)

@@ -25,7 +25,7 @@ from canaries.rules.objective import Objective
 from canaries.sources.settings import KINDS, SecondSource
 from chaos.playbook.model import AlarmPromise, Expect
 from chaos.playbook.probes import AlarmName
-from cluster.gameday.monitoring.ailments import Ailments, rules_of
+from cluster.monitoring.ailments import Ailments, rules_of
 from reports.alerts import expectations as alert_expectations
 from reports.canaries import alarm_records, grade
 from reports.rundir import FaultRecord

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster import runtime
-from cluster.gameday.supervisor.process import LOG, directory_of, keeper_of
+from cluster.supervisor.process import LOG, directory_of, keeper_of
 from tests.helpers.blackstart import Blackstart, wait_until
 from tests.helpers.places import ROOT
 

@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from blackstart.errors import InputError
+from cluster.admin import recovery
+from cluster.admin.recovery import CONTROL, REFUSE, STORAGE
 from cluster.core import archive
 from cluster.explore import recovering
 from cluster.explore.recovering import (
@@ -21,8 +23,6 @@ from cluster.explore.recovering import (
     inventory,
     lose,
 )
-from cluster.gameday import recovery
-from cluster.gameday.recovery import CONTROL, REFUSE, STORAGE
 from cluster.node.archive import holes
 from cluster.node.inventory import NothingArchived
 from tests.helpers.backups import ArchivedScene

@@ -12,10 +12,10 @@ import pytest
 
 from blackstart.errors import InputError, PlatformError
 from chaos import cli
+from cluster.admin.tables import Tables
 from cluster.commands.backups.client import ApiClient, moment, when
 from cluster.commands.backups.import_table import define
 from cluster.commands.backups.places import LocalFiles
-from cluster.gameday.tables import Tables
 from cluster.serve.seeding import Seed, seed
 from tests.helpers.embedded import client_of, serving
 

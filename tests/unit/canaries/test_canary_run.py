@@ -13,7 +13,7 @@ import pytest
 from blackstart._shared.boot_id import host_boot_id
 from canaries.monitor.canary_run import CanaryRun
 from chaos.nemesis.journal import Journal, JournalEntry
-from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
+from cluster.monitoring.cluster_observer import ClusterObserver, cluster_target
 from reports.rundir import UNSEEN, read_events
 
 

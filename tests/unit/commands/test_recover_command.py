@@ -12,6 +12,8 @@ import pytest
 from rich.console import Console
 
 from blackstart.errors import InputError, Interrupted, PlatformError
+from cluster.admin import recovery
+from cluster.admin.recovery import CONTROL, STORAGE
 from cluster.commands.cluster import recover
 from cluster.core.archive import ORIGIN, ChainOwner, seal
 from cluster.core.cut_short import Torn
@@ -20,8 +22,6 @@ from cluster.core.paxos.configuration import Configuration, Member, log_replica_
 from cluster.core.paxos.messages import DATA, Entry
 from cluster.core.remains import Gap, Remains
 from cluster.core.transactions import TablePart
-from cluster.gameday import recovery
-from cluster.gameday.recovery import CONTROL, STORAGE
 from cluster.node.inventory import FoundGroup, Inventory
 from cluster.runtime import RuntimeFailed
 

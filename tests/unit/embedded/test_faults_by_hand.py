@@ -9,7 +9,7 @@ import pytest
 
 from canaries.monitor.canary_run import CanaryRun
 from chaos.cli import run
-from cluster.gameday.monitoring.cluster_observer import ClusterObserver, cluster_target
+from cluster.monitoring.cluster_observer import ClusterObserver, cluster_target
 from cluster.runtime.embedded import EmbeddedCluster
 from reports.rundir import read_events
 from tests.helpers.blackstart import wait_until

@@ -11,10 +11,10 @@ from canaries.history.whereabouts import announce
 from canaries.model.config import Endpoint
 from chaos.engine.view import WatchedGroup
 from chaos.machines.claims import GAME_DAY, Use
-from cluster.gameday.monitoring import scrub_watch
-from cluster.gameday.monitoring.ailments import Ailments, rules_of
-from cluster.gameday.monitoring.damage import Damage, announce_ledger
+from cluster.gameday.damage import Damage, announce_ledger
 from cluster.gameday.releases.watchers import Watchers
+from cluster.monitoring import scrub_watch
+from cluster.monitoring.ailments import Ailments, rules_of
 from reports.rundir.ledger import DamageEntry, append_damage
 from tests.helpers.alarms.rig import canary_rig
 

@@ -13,7 +13,7 @@ from blackstart._shared.prometheus import exposition
 from canaries.model.counts import Labels, Requests, Span, UnreadableSource
 from canaries.sources.api import DIRECT
 from canaries.sources.routers import Routers
-from cluster.gameday.monitoring.cluster_observer import cluster_target
+from cluster.monitoring.cluster_observer import cluster_target
 from cluster.node.router.meter import RequestMeter
 from tests.helpers.blackstart import wait_until
 from tests.helpers.embedded import KEYED, client_of, serving

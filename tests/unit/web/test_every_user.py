@@ -26,8 +26,8 @@ from chaos.machines.docker import engine
 from chaos.machines.errors import RuntimeFailed
 from chaos.playbook.questions import Question
 from cluster.commands.cluster import up
-from cluster.gameday.supervisor import observers
 from cluster.runtime import bucket, embedded
+from cluster.supervisor import observers
 from loadgen import urls
 from loadgen.address import Address, Timeouts
 from loadgen.dynamodb import table

@@ -16,7 +16,7 @@ from chaos.machines.agent.host import HostError
 from chaos.machines.errors import RuntimeFailed
 from chaos.nemesis.journal import Journal
 from cluster.gameday.ad_hoc import catch_up
-from cluster.gameday.monitoring.damage import Damage
+from cluster.gameday.damage import Damage
 from cluster.runtime.base import Cluster
 from cluster.runtime.embedded import EmbeddedCluster
 

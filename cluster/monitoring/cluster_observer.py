@@ -19,17 +19,17 @@ from canaries.model.config import Endpoint
 from canaries.monitor.canary_run import CanaryRun, MonitorTarget
 from canaries.sources.routers import NO_ROUTERS, RouterMetrics
 from chaos.machines.claims import Use
-from cluster.gameday.monitoring import scrub_watch
-from cluster.gameday.monitoring.active_faults import ObservedFault, active_faults
-from cluster.gameday.monitoring.ailments import Ailments, rules_of
-from cluster.gameday.shift import standing
 from cluster.gameday.view import EMPTY
 from cluster.gameday.watch import Watcher
+from cluster.monitoring import scrub_watch
+from cluster.monitoring.active_faults import ObservedFault, active_faults
+from cluster.monitoring.ailments import Ailments, rules_of
 from cluster.node.metrics import METRICS_PORT
 from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
 from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
 from cluster.runtime.state import load
+from cluster.supervisor import shift as standing
 from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe

@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from cluster.gameday.shift.leaders import Leaders
-from cluster.gameday.supervisor.address import BALANCER, PORTS
-from cluster.gameday.supervisor.process import END_S, GAME_DAYS, directory_of, shift_file_of
-from cluster.gameday.supervisor.replacing import Replacing
 from cluster.runtime import PEER_PORT, state
 from cluster.runtime.control import Control, ControlError
 from cluster.runtime.embedded import LOOPBACK, ways_in
 from cluster.runtime.shift import read_shift
+from cluster.supervisor.address import BALANCER, PORTS
+from cluster.supervisor.process import END_S, GAME_DAYS, directory_of, shift_file_of
+from cluster.supervisor.replacing import Replacing
 from reports.rundir.clock import boot_s
 
 LOOK_S = 0.5

@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 
 from blackstart._shared.phrases import shortened
 from canaries.alarms.findings import Finding, Found, finding_rule
-from cluster.gameday.monitoring.ailments import Lasting
 from cluster.gameday.services import Status
+from cluster.monitoring.ailments import Lasting
 
 DIFFERS: Final = "scrub-difference"
 UNREPAIRED: Final = "scrub-repair-failed"

@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from cluster.gameday.supervisor.process import directory_of, keeper_of, shift_file_of
 from cluster.runtime import Cluster, releases
 from cluster.runtime.balancer import LOOPBACK, REGION, Plan, Target
 from cluster.runtime.base import HTTP_PORT
 from cluster.runtime.embedded import EmbeddedCluster
+from cluster.supervisor.process import directory_of, keeper_of, shift_file_of
 from loadgen.address import Address
 
 BALANCER: Final = "balancer"

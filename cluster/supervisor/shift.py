@@ -10,8 +10,8 @@ from typing import Final
 from canaries.alarms.findings import Finding, Found, finding_rule
 from chaos.machines import claims
 from cluster.gameday.shift.decision import Probes, decide, in_words
-from cluster.gameday.supervisor.process import shift_file_of
 from cluster.runtime.shift import Shift, read_shift, write_shift
+from cluster.supervisor.process import shift_file_of
 from reports.rundir import Probe
 from reports.rundir.events import Emit
 

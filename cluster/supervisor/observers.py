@@ -25,11 +25,11 @@ from canaries.metrics.grafana import dashboard
 from canaries.model.operations import STEPS
 from chaos.machines.errors import tail
 from chaos.playbook.model import CanarySpec
-from cluster.gameday.supervisor.address import BALANCER, balanced, plan_of
-from cluster.gameday.supervisor.process import GAME_DAYS, LOG, directory_of, start_keeper
 from cluster.node.metrics import METRICS_PORT
 from cluster.runtime import Cluster
 from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
+from cluster.supervisor.address import BALANCER, balanced, plan_of
+from cluster.supervisor.process import GAME_DAYS, LOG, directory_of, start_keeper
 
 NAMES: Final = {"prometheus": ["prometheus"], "alertmanager": ["prometheus-alertmanager", "alertmanager"]}
 """The executables' Debian and upstream names."""
@@ -114,7 +114,7 @@ def _of_our_own(cluster: Cluster, directory: Path, at: Addresses) -> dict[str, l
         ],
     }
     if _has_locust():
-        programs["shop"] = [sys.executable, "-m", "cluster.gameday.supervisor.shop", cluster.id]
+        programs["shop"] = [sys.executable, "-m", "cluster.supervisor.shop", cluster.id]
     return programs
 
 

@@ -67,7 +67,7 @@ def start_keeper(cluster_id: str, commands: Mapping[str, list[str]], urls: Mappi
     write_shift(shift_file_of(cluster_id), Shift())
     with (directory / LOG).open("ab") as log:
         child = subprocess.Popen(
-            [sys.executable, "-m", "cluster.gameday.supervisor", cluster_id, json.dumps(commands)],
+            [sys.executable, "-m", "cluster.supervisor", cluster_id, json.dumps(commands)],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
         )  # fmt: skip
     made = Keeper(child.pid, started_at(child.pid), dict(urls))

@@ -1,4 +1,4 @@
-"""``python -m cluster.gameday.supervisor.shop CLUSTER`` becomes Locust, with the shop at the region's address.
+"""``python -m cluster.supervisor.shop CLUSTER`` becomes Locust, with the shop at the region's address.
 
 The keys go into its environment, since a command line is open to every user of the machine.
 """
@@ -11,7 +11,7 @@ import time
 
 from cluster import runtime
 from cluster.gameday.locustfile.source import SHIPPED, variables_for
-from cluster.gameday.supervisor.address import balanced
+from cluster.supervisor.address import balanced
 from loadgen.fleet import Credentials
 
 USERS = 20

@@ -1,0 +1,1 @@
+"""What is done to a cluster from outside, by commands and game days alike: filling tables, and recovering."""

@@ -1,7 +1,0 @@
-"""The supervisor process of a manually started cluster. It runs as long as the cluster exists.
-
-It replaces failed nodes (:mod:`~cluster.gameday.supervisor.replacing`), and has the leaders follow a zone shift. It is
-the parent of the region's balancer (:mod:`~cluster.gameday.supervisor.address`), and of the programs of ``cluster up
---observe`` (:mod:`~cluster.gameday.supervisor.observers`). :mod:`~cluster.gameday.supervisor.process` starts and stops
-it. A game day has no supervisor, because an unexpected node exit is a finding there.
-"""

@@ -68,10 +68,9 @@ SHARED = """
     cluster/{__init__.py,topology.py,world.py}
     loadgen/{__init__.py,address.py,arrivals.py,distributions.py,driver.py,encoding.py,fleet.py,loop.py,plugin.py}
     loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
-    reports/{__init__.py,all_figures.py,canaries.py,checkers,conclude.py,expectations.py,figures.py,first_violation.py}
-    reports/{harm,judge.py,metrics.py,pressure.py,regressions.py,review,run_claims.py,rundir,system_report.py}
-    reports/{named_results.py,refusals.py,violations.py,wording.py}
-    reports/{alarm_cause.py,lost_writes.py,recovery_wording.py,stray_outages.py,table_outages.py}
+    reports/{__init__.py,conclude.py,rundir} reports/judges/{__init__.py,alarm_cause.py,canaries.py,checkers,comparing}
+    reports/judges/{expectations.py,harm,judge.py,lost_writes.py,metrics.py,named_results.py,pressure.py,refusals.py}
+    reports/judges/{review,run_claims.py,stray_outages.py,system_report.py,table_outages.py,violations.py,words}
 """
 """What most steps go through. It is the subject of the two that play each way in to the product.
 
@@ -135,7 +134,7 @@ STEPS = {
             8,
             slow("tests/e2e/test_locustfiles.py"),
             "blackstart/locust.py chaos/systems/{locust_control.py,locustfile.py} cluster/gameday/locustfile "
-            "cluster/runtime/balancer.py loadgen/locustfile playbooks/locustfiles reports/locustfile.py "
+            "cluster/runtime/balancer.py loadgen/locustfile playbooks/locustfiles reports/judges/locustfile.py "
             "playbooks/plants/shop-blink.yaml",
         ),
         Step(
@@ -169,14 +168,14 @@ STEPS = {
             12,
             slow(f"-n 3 --dist loadfile tests/e2e/systems --ignore={MONITOR}"),
             "canaries/checks/{client_store.py,through_client.py} canaries/monitor chaos/{machines/docker,systems} "
-            "loadgen/{clients,isolation,workloads} reports/checkers/{isolation,promises,workloads}",
+            "loadgen/{clients,isolation,workloads} reports/judges/checkers/{isolation,promises,workloads}",
         ),
         Step("monitor", 8, slow(f"-n 2 {MONITOR}"), "canaries/{monitor,notify,places} docs/examples/monitor"),
         Step(
             "audit",
             14,
             slow(f"-n 3 {AUDIT}/test_applications.py {AUDIT}/test_hidden_damage.py"),
-            f"chaos/{{audit,commands/compose}} reports/{{audit,harm}} {AUDIT}",
+            f"chaos/{{audit,commands/compose}} reports/{{judges/audit.py,judges/harm,render/audit}} {AUDIT}",
         ),
         Step(
             "audit-stores",
@@ -199,7 +198,7 @@ STEPS = {
             10,
             slow(f"-n 3 {AUDIT}/test_rehearsals.py", "slow and not alone"),
             f"chaos/audit/{{auditing/rehearsing.py,judging/rehearsals.py,rehearsals}} chaos/playbook/rehearsals.py "
-            f"reports/{{harm,rehearsals.py}} {AUDIT}/rehearsed",
+            f"reports/judges/{{harm,words/rehearsals.py}} {AUDIT}/rehearsed",
         ),
         Step(
             "journeys",
@@ -211,14 +210,14 @@ STEPS = {
             "workers",
             10,
             slow("-n 2 tests/e2e/journeys/test_workers.py"),
-            "loadgen/journey/backlogs.py reports/harm/work.py tests/e2e/journeys/rq",
+            "loadgen/journey/backlogs.py reports/judges/harm/work.py tests/e2e/journeys/rq",
         ),
         Step(
             "alerts",
             6,
             slow("-n 3 tests/e2e/alerts"),
             "canaries/checks/{journey_fingerprint.py,journey_store.py,list_survey.py,rechecks.py,write_log.py} "
-            "chaos/alerts reports/alerts",
+            "chaos/alerts reports/judges/alerts",
         ),
         Step(
             "kinds",
@@ -230,7 +229,7 @@ STEPS = {
             "customers",
             3,
             slow("-n 2 tests/e2e/customers"),
-            "canaries/checks/{repeats.py,stalls.py} canaries/{alarms,sources} reports/customers.py",
+            "canaries/checks/{repeats.py,stalls.py} canaries/{alarms,sources} reports/judges/customers.py",
         ),
         Step(
             "places",
@@ -238,7 +237,7 @@ STEPS = {
             slow(f"-n 2 tests/e2e/places {PODS}/test_chart_values.py"),
             "canaries/places chaos/kubernetes/chart",
         ),
-        Step("search", 13, slow("-n 3 tests/e2e/search -k 'not known_weakness'"), "chaos/search reports/harm"),
+        Step("search", 13, slow("-n 3 tests/e2e/search -k 'not known_weakness'"), "chaos/search reports/judges/harm"),
         Step(
             "search-causes",
             12,
@@ -252,7 +251,7 @@ STEPS = {
             "benchmarks blackstart/{chaostoolkit.py,_shared/emulators.py,_shared/masking,seed_files.py} "
             "cluster/{serve,serving.py} "
             "canaries/checks/{admission.py,owner.py} canaries/{dashboard,metrics,promtool,rules,status} "
-            "reports/{histories,render}",
+            "reports/{judges/histories,render}",
         ),
         Step("guides", 3, slow(f"-n 2 {GUIDES}", "slow and not docker"), "docs/{database,monitoring}"),
         Step(
@@ -287,7 +286,7 @@ STEPS = {
             "models",
             11,
             slow(f"-n 2 tests/core tests/unit {NOT_MONITOR}", "slow and deterministic"),
-            "cluster/specs reports/harm",
+            "cluster/specs reports/judges/harm",
         ),
         Step(
             "monitor-models",
@@ -329,7 +328,7 @@ STEPS = {
             "drills",
             11,
             slow(f"-n 2 {DRILLS}/test_shop.py"),
-            f"chaos/{{commands/drills,engine/drill}} docs/examples/shop/drills reports/drill {DRILLS}",
+            f"chaos/{{commands/drills,engine/drill}} docs/examples/shop/drills reports/judges/drill {DRILLS}",
         ),
         # One at a time: while a second cluster starts, every node of the first is slow.
         Step("drills-database", 6, slow(f"{DRILLS}/test_database.py"), f"chaos/engine/drill playbooks/drills {DRILLS}"),
@@ -347,7 +346,7 @@ STEPS = {
             "pods-healing",
             12,
             slow(f"{PODS}/test_healing.py"),
-            "chaos/kubernetes/{deaths.py,restarts.py,witness.py,faults} reports/healing.py",
+            "chaos/kubernetes/{deaths.py,restarts.py,witness.py,faults} reports/judges/healing.py",
         ),
         Step(
             "kubernetes",

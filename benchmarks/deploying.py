@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from cluster.gameday.reports.deployments import stories
-from reports.judge import gather
+from reports.judges.judge import gather
 from reports.rundir import RunDir
 
 

@@ -32,7 +32,7 @@ from loadgen.plugin import ClientThread, OpeningTime, has, load_client
 from loadgen.recorder import ORDERS_VARIABLE, Orders, Recorder, read_orders
 from loadgen.share import WorkloadShare
 from loadgen.workloads.register import LISTS, READ_LIST
-from reports.checkers.workloads.registry import DEFAULT, calling, workload_named
+from reports.judges.checkers.workloads.registry import DEFAULT, calling, workload_named
 from reports.rundir.clock import boot_ns, boot_s, wait_out_error
 from reports.rundir.history import CHANGES, SWEEP, read_history
 

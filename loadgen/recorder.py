@@ -16,7 +16,7 @@ from blackstart._shared.masking.files import as_written, restored
 from blackstart._shared.masking.known import redacted
 from loadgen.arrivals import LoadCurve
 from loadgen.stats import LoadSecond, OutcomeName, RouteSecond
-from reports.harm.work import Backlog
+from reports.judges.harm.work import Backlog
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CONDITION_FAILED, REQUEST, UNANSWERED, HistoryWriter
 from reports.rundir.records import Promises

@@ -8,11 +8,11 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from blackstart._shared.phrases import capitalised
-from reports.checkers.plug_ins import installed
-from reports.checkers.registry import checks
-from reports.drill.account import Account
-from reports.drill.marks import GRADES
-from reports.judge import Evidence, gather, judge
+from reports.judges.checkers.plug_ins import installed
+from reports.judges.checkers.registry import checks
+from reports.judges.drill.account import Account
+from reports.judges.drill.marks import GRADES
+from reports.judges.judge import Evidence, gather, judge
 from reports.render.charts.impact import impact_chart
 from reports.render.junit import junit
 from reports.render.page import render

@@ -10,8 +10,8 @@ from typing import Any
 
 from loadgen.dynamodb.plan import OperationStream, PlannedOperation, sweep
 from loadgen.profiles import profile_named
-from reports.checkers import durability, eventual_reads, linearizability
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, eventual_reads, linearizability
+from reports.judges.checkers.evidence import History
 from reports.rundir.history import CONDITION_FAILED, HistoryWriter
 
 WRITERS = ("load-a", "load-b", "load-c")

@@ -14,8 +14,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from reports.histories.edn import dumps
-from reports.histories.runs import KEYWORDS
+from reports.judges.histories.edn import dumps
+from reports.judges.histories.runs import KEYWORDS
 
 Operations = Iterator[tuple[str, Any, Any]]
 Workload = Callable[[Random, int, Container[int]], Operations]

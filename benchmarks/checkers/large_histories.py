@@ -20,11 +20,11 @@ from typing import Any, NamedTuple
 
 from benchmarks.checkers import jepsen_histories, journey_histories
 from blackstart.history import Model
-from reports.checkers import application_writes, durability, linearizability, transactions
-from reports.checkers.evidence import History
-from reports.checkers.workloads.verdict import recognise_and_judge
-from reports.histories.calls import Recording
-from reports.histories.files import read_file
+from reports.judges.checkers import application_writes, durability, linearizability, transactions
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.workloads.verdict import recognise_and_judge
+from reports.judges.histories.calls import Recording
+from reports.judges.histories.files import read_file
 from reports.rundir import CheckResult, HistoryWriter
 from reports.rundir.history import UNTOLD
 

@@ -7,8 +7,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from reports.judge import gather
-from reports.metrics import fault_records
+from reports.judges.judge import gather
+from reports.judges.metrics import fault_records
 from reports.rundir import RunDir
 from reports.rundir.history import THROTTLES
 

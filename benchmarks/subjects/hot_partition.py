@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 from cluster.gameday.reports.splits import splits
-from reports.judge import gather
+from reports.judges.judge import gather
 from reports.rundir import RunDir
 from reports.rundir.history import THROTTLES
 

@@ -12,7 +12,7 @@ from benchmarks.subjects.table_size import fill
 from benchmarks.targets import Blackstart
 from cluster.gameday.reports.splits import DECIDED
 from cluster.runtime.control import Control, ControlError
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.rundir import read_node_events
 
 TABLE, KEYS, PARTITIONS = "growing", 8_000, 8

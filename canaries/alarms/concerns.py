@@ -11,7 +11,7 @@ from canaries.alarms.evidence import WORST_SHARE, Sample
 from canaries.alarms.usual import SLOW_S, Usual
 from canaries.model.catalog import Severity
 from canaries.model.counts import Requests, together
-from reports.harm.chance import tolerated
+from reports.judges.harm.chance import tolerated
 
 
 class Concern(ABC):

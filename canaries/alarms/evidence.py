@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from canaries.alarms.health import BURST_S, BURSTS, BURSTS_WITHIN_S
-from reports.harm.chance import TIMES_USUAL, probability_of, weight_of
+from reports.judges.harm.chance import TIMES_USUAL, probability_of, weight_of
 
 ENOUGH: Final = 12.0
 """At the very limit of what is tolerated, chance reaches it once in some 160,000 tries."""

@@ -21,7 +21,7 @@ from canaries.checks.store import Store
 from canaries.checks.write_log import Write, WriteLog
 from loadgen.clients import SHIPPED
 from loadgen.plugin import ClientThread, load_client
-from reports.checkers.workloads.registry import DEFAULT, workload_named
+from reports.judges.checkers.workloads.registry import DEFAULT, workload_named
 
 KEY_PREFIX: Final = "blackstart-canary-"
 

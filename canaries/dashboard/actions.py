@@ -16,7 +16,7 @@ from canaries.dashboard.monitor.acting import FORM, WantedAction, act
 from canaries.dashboard.monitor.problems import Problem
 from canaries.dashboard.source import ShownRun
 from canaries.dashboard.words import is_monitor
-from reports.drill.marks import enter
+from reports.judges.drill.marks import enter
 from reports.rundir.entries import Entry, Mark
 from reports.rundir.playing import abort
 

@@ -12,7 +12,7 @@ from canaries.dashboard.words import (
     over,
     place,
 )
-from reports import wording
+from reports.judges.words import wording
 from reports.render.picture.state import ShownFault
 from reports.rundir import UNSEEN, PlannedFault
 from reports.rundir.events import PHASES

@@ -27,8 +27,8 @@ from canaries.dashboard.words import (
     zones_of,
 )
 from canaries.model.counts import CANARIES
-from reports.harm.baseline import SLOW_SHARE, SUFFERERS_MIN
-from reports.metrics import SLOW_S
+from reports.judges.harm.baseline import SLOW_SHARE, SUFFERERS_MIN
+from reports.judges.metrics import SLOW_S
 from reports.render.picture.shares import shown
 from reports.render.picture.state import AlarmState, ShownFault
 from reports.render.picture.zones import Picture

@@ -23,9 +23,9 @@ from canaries.dashboard.words import (
 from canaries.dashboard.zones import CARDS_MAX, most_troubled
 from canaries.history.series import StoredStretch
 from loadgen.recorder import OUTSIDE
+from reports.judges.words.wording import declared_zones
 from reports.render import charts
 from reports.render.charts import Axis, Bin
-from reports.wording import declared_zones
 
 SHOWN_S: Final = 600
 """What the drawing shows, at most."""

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from blackstart._shared.phrases import listed, span
 from canaries.dashboard.state import PageState
-from reports.drill.player_steps import RECORDED
-from reports.drill.steps import STEPS, awaited, respite
-from reports.drill.timeline import zone_at
+from reports.judges.drill.player_steps import RECORDED
+from reports.judges.drill.steps import STEPS, awaited, respite
+from reports.judges.drill.timeline import zone_at
 from reports.rundir import Plan
 
 ROWS_MAX: Final = 200

@@ -8,8 +8,8 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from loadgen.stats import RouteCount
-from reports.alerts.timeline import Rule, Watched
-from reports.harm.work import Backlog
+from reports.judges.alerts.timeline import Rule, Watched
+from reports.judges.harm.work import Backlog
 
 ROUTES_MAX: Final = 200
 SECONDS_KEPT: Final = 30

@@ -8,9 +8,9 @@ from blackstart._shared.phrases import counted, span
 from canaries.dashboard.own_state import ActiveAlert, OwnSystem, RouteHistory
 from canaries.dashboard.state import PageState
 from canaries.dashboard.zones import CARDS_MAX
-from reports.alerts.grading import MUTED
-from reports.harm.work import is_work
-from reports.metrics import SLOW_S
+from reports.judges.alerts.grading import MUTED
+from reports.judges.harm.work import is_work
+from reports.judges.metrics import SLOW_S
 from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.rundir import NodeInfo
 

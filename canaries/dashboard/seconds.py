@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from canaries.alarms.availability import Timed
 from loadgen.stats import percentile_ms
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.render.picture.recent import CanarySecond
 
 

@@ -24,7 +24,7 @@ from canaries.dashboard.source import ShownRun
 from canaries.history.served import Part
 from canaries.metrics.server import PATH as METRICS
 from canaries.metrics.server import answer
-from reports.drill.marks import EARLY_HEADER, TOO_EARLY
+from reports.judges.drill.marks import EARLY_HEADER, TOO_EARLY
 
 PAGES_MAX: Final = 50
 HEADERS: Final = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer", "X-Content-Type-Options": "nosniff"}

@@ -31,8 +31,8 @@ from canaries.model import catalog
 from canaries.model.config import OWNER, UNRECORDED
 from canaries.model.practice import Proof, Round
 from canaries.rules.budget import BUDGETS_PER_S, SERIES, budgets
-from reports.drill import secrecy
-from reports.drill.timeline import row_of_entry
+from reports.judges.drill import secrecy
+from reports.judges.drill.timeline import row_of_entry
 from reports.rundir import Plan, Probe, Verdict, entries
 from reports.rundir.clock import boot_s
 from reports.rundir.playing import is_abortable

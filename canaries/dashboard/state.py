@@ -34,9 +34,9 @@ from canaries.model.practice import Proof, Round
 from canaries.model.timing import block_of
 from canaries.rules.budget import ErrorBudget
 from loadgen.stats import bucket_of
-from reports.drill.incident import ENDINGS
-from reports.drill.secrecy import is_drill
-from reports.drill.timeline import MeasuredRows, Row
+from reports.judges.drill.incident import ENDINGS
+from reports.judges.drill.secrecy import is_drill
+from reports.judges.drill.timeline import MeasuredRows, Row
 from reports.render.picture.state import HISTORY_S, MALFORMED, AlarmState, SystemState, sane
 from reports.rundir import Probe, Verdict
 from reports.rundir.history import REQUEST

@@ -48,7 +48,7 @@ from canaries.history.incidents import StoredAlarm
 from canaries.history.served import Part
 from canaries.model.operations import PROBE_NAMES
 from canaries.status.notes import standing_states
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.zones import Picture
 from reports.rundir import Verdict

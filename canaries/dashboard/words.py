@@ -10,7 +10,7 @@ from typing import Final
 from blackstart._shared.phrases import ago, span
 from canaries.alarms.evaluation import ZONE
 from canaries.dashboard.state import PageState
-from reports import wording
+from reports.judges.words import wording
 from reports.render import charts
 from reports.render.picture.state import ShownFault
 

@@ -11,7 +11,7 @@ from blackstart._shared.phrases import ago
 from canaries.dashboard.recent import Lately
 from canaries.dashboard.state import PageState
 from canaries.model.counts import CANARIES, Labels
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.zones import ZoneCard
 

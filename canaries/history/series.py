@@ -25,7 +25,7 @@ from canaries.history.questions import KEPT_LABELS, OfSeries, labelled_in, logge
 from canaries.history.sums import Keeper, Question, ends_of
 from canaries.model.catalog import Catalog, read_catalog
 from canaries.model.timing import COARSE_S, block_of
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 
 FINE_S: Final = 12 * 3600.0
 KEPT_S: Final = 35 * 86400.0

@@ -15,7 +15,7 @@ from canaries.model.counts import REFUSALS, SourceReading
 from canaries.model.operations import PROBE_NAMES
 from canaries.rules.budget import ErrorBudget
 from loadgen.profiles import OpName
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 
 LONG_S = 60.0
 """Longer windows are shown while they fill, because the last complete one would be stale."""

@@ -14,7 +14,7 @@ from canaries.model.host import Host
 from canaries.model.practice import RECOVERY_S, Lease
 from canaries.monitor.alarm_facts import AlarmFacts
 from canaries.monitor.excuses import explains
-from reports.alerts.selector import selector_of
+from reports.judges.alerts.selector import selector_of
 
 AFTERMATH_S: Final = 60.0
 """An alarm may fire so much later than its windows suggest, as after a metric's scrapes."""

@@ -1,5 +1,5 @@
 """Watches the user's own Prometheus and Alertmanager during a game day. It only reads from them.
 
 ``settings`` is their part of a target file, ``servers`` asks them, and ``watch`` records what changes in the timeline.
-:mod:`reports.alerts` grades that.
+:mod:`reports.judges.alerts` grades that.
 """

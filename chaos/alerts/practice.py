@@ -23,9 +23,9 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import InstrumentedSystem
 from chaos.planning.prepare import Prepared, practised_by
 from chaos.playbook import Playbook
-from reports.alerts.reasons import why_unable
-from reports.alerts.selector import selector_of
-from reports.drill import secrecy
+from reports.judges.alerts.reasons import why_unable
+from reports.judges.alerts.selector import selector_of
+from reports.judges.drill import secrecy
 from reports.rundir import Verdict
 
 UNREADABLE_S: Final = 30.0

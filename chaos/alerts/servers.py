@@ -17,8 +17,8 @@ from canaries.sources.api import Access, Api, plain
 from chaos.alerts.settings import Server
 from chaos.engine.probes.asking import ProbeTarget
 from chaos.playbook.questions import ADDRESS
-from reports.alerts.selector import NAME, selector_of
-from reports.alerts.timeline import Rule
+from reports.judges.alerts.selector import NAME, selector_of
+from reports.judges.alerts.timeline import Rule
 from reports.rundir.verdict import Reality
 
 LIMIT_S: Final = 4.0

@@ -13,7 +13,7 @@ from chaos.alerts.servers import Alert, State, Unreadable, refuse_unknown
 from chaos.planning.monitor import SystemMonitor
 from chaos.planning.prepare import alerts_of, refuse_alerts
 from chaos.playbook import Playbook
-from reports.alerts.timeline import Rule
+from reports.judges.alerts.timeline import Rule
 
 FRESH_S: Final = 10.0
 DISABLED: Final = "the monitor's rules file disables it"

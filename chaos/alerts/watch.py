@@ -13,8 +13,8 @@ import msgspec
 from blackstart._shared.background import in_background
 from chaos.alerts.promql import selectors_in
 from chaos.alerts.servers import Alert, Servers, State, Unreadable, refuse_unknown
-from reports.alerts.selector import selector_of
-from reports.alerts.timeline import Rule
+from reports.judges.alerts.selector import selector_of
+from reports.judges.alerts.timeline import Rule
 from reports.rundir.events import Emit
 
 POLL_S: Final = 0.5

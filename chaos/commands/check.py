@@ -16,13 +16,13 @@ from blackstart.claims import Claim, Decision, decide
 from blackstart.errors import InputError
 from blackstart.history import Model
 from chaos.commands.which_run import LATEST, PREVIOUS, RUNS, game_day
-from reports.checkers.evidence import History
-from reports.checkers.workloads.recognition import built_in_models
-from reports.checkers.workloads.registry import BUILT_IN, workload_named
-from reports.checkers.workloads.runs import judge_run, operations_for
-from reports.checkers.workloads.verdict import recognise_and_judge
-from reports.histories import runs
-from reports.histories.files import read_file
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.workloads.recognition import built_in_models
+from reports.judges.checkers.workloads.registry import BUILT_IN, workload_named
+from reports.judges.checkers.workloads.runs import judge_run, operations_for
+from reports.judges.checkers.workloads.verdict import recognise_and_judge
+from reports.judges.histories import runs
+from reports.judges.histories.files import read_file
 from reports.rundir import CheckResult, Finding, RunDir
 from reports.rundir.verdict import STATES
 

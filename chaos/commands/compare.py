@@ -16,11 +16,11 @@ from blackstart._shared.command_line.terminal import results
 from blackstart.errors import ExitCode
 from chaos.commands.show import COLOURS
 from chaos.commands.which_run import HELP, game_day
-from reports import regressions
-from reports.all_figures import all_figures
 from reports.conclude import stored_verdict
-from reports.figures import FigureValue
-from reports.regressions import ComparedFigure
+from reports.judges.comparing import regressions
+from reports.judges.comparing.all_figures import all_figures
+from reports.judges.comparing.figures import FigureValue
+from reports.judges.comparing.regressions import ComparedFigure
 from reports.rundir import RunDir, Verdict
 
 app = typer.Typer(add_completion=False)

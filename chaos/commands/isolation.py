@@ -19,10 +19,10 @@ from loadgen.isolation.database import database_at
 from loadgen.isolation.predicates import Script, run_scripts
 from loadgen.isolation.rounds import Transaction, run_rounds, scratch_table
 from loadgen.workloads.list_append import ListAppend
-from reports.checkers.workloads.strength import strongest
-from reports.checkers.workloads.transactional import MODELS
-from reports.checkers.workloads.verdict import judge
-from reports.histories.calls import Recording
+from reports.judges.checkers.workloads.strength import strongest
+from reports.judges.checkers.workloads.transactional import MODELS
+from reports.judges.checkers.workloads.verdict import judge
+from reports.judges.histories.calls import Recording
 from reports.rundir import Finding
 
 app = typer.Typer(add_completion=False)

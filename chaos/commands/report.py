@@ -25,11 +25,11 @@ from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.progress import working
 from chaos.commands.show import COLOURS
 from chaos.commands.which_run import HELP, directory_of, game_day
-from reports.checkers.registry import checks
 from reports.conclude import publish, publish_draft, stored_verdict, unrepeatable
-from reports.figures import NOT_RECORDED
-from reports.judge import Evidence, gather, judge
-from reports.named_results import with_named_results
+from reports.judges.checkers.registry import checks
+from reports.judges.comparing.figures import NOT_RECORDED
+from reports.judges.judge import Evidence, gather, judge
+from reports.judges.named_results import with_named_results
 from reports.render.markdown import markdown
 from reports.rundir import CheckResult, Plan, Verdict
 
@@ -160,7 +160,7 @@ def _draw(path: str, as_json: bool) -> None:
 
 
 def _draw_audit(directory: Path, as_json: bool, as_markdown: bool) -> None:
-    from reports.audit import render
+    from reports.render.audit import render
 
     audit = render.read_audit(directory)
     if as_markdown:

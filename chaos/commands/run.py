@@ -43,7 +43,7 @@ from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
 from chaos.search.result import REPEATS_MAX
-from reports.drill.secrecy import event_for_terminal, public_event
+from reports.judges.drill.secrecy import event_for_terminal, public_event
 from reports.rundir import Verdict
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from blackstart._shared.command_line.terminal import console, results
 from blackstart._shared.phrases import shortened
 from blackstart.errors import InputError
 from chaos.commands.show import COLOURS
-from reports.figures import FIGURES_BY_KEY, stored
+from reports.judges.comparing.figures import FIGURES_BY_KEY, stored
 from reports.render.trend import Point, costs_of, latest, page, point
 from reports.rundir import Verdict
 

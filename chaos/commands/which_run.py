@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from blackstart.errors import InputError
-from reports.figures import files_by_time
+from reports.judges.comparing.figures import files_by_time
 from reports.rundir import RunDir, RunDirError, is_played
 
 RUNS = Path("runs")

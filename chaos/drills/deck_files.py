@@ -15,7 +15,7 @@ from chaos.drills.deck import DeckMaker, Document, Incident
 from chaos.machines.docker.compose import compose_command
 from loadgen.journey.file import parse
 from loadgen.urls import routes_of
-from reports.harm.work import work_route
+from reports.judges.harm.work import work_route
 
 TARGETS, RUNBOOK = "targets.yaml", "runbook.md"
 ROUTE_RATE = 3.0

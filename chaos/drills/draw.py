@@ -15,8 +15,8 @@ import yaml
 
 from blackstart._shared.documents.source import read_text
 from blackstart.errors import InputError
-from reports.drill.marks import open_items
-from reports.figures import stored
+from reports.judges.comparing.figures import stored
+from reports.judges.drill.marks import open_items
 from reports.rundir import RunDir, RunDirError, Verdict
 from reports.rundir.entries import read_entries
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from reports.drill.player_steps import Kind, PlayerStep
+from reports.judges.drill.player_steps import Kind, PlayerStep
 
 Settings = Mapping[str, object]
 """Those of a container, by the names that a Compose file has for them."""

@@ -24,7 +24,7 @@ from chaos.machines.docker import commands, engine
 from chaos.machines.docker.health import command_of
 from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE
-from reports.drill.player_steps import EVENT, PlayerStep
+from reports.judges.drill.player_steps import EVENT, PlayerStep
 from reports.rundir.events import Emit
 
 QUIET_S = 2.0

@@ -21,7 +21,7 @@ from canaries.checks.fleet import CanaryFailed, CanaryFleet
 from chaos.engine.customers import Customers
 from chaos.engine.system import ProbeFollower
 from loadgen.fleet import Launcher
-from reports.customers import SOURCE
+from reports.judges.customers import SOURCE
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 

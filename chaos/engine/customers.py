@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.events import alarm_of
 from canaries.model.counts import Counts, Labels, SourceReading, Span, result_of_status
-from reports.customers import SOURCE, lack_of_requests
+from reports.judges.customers import SOURCE, lack_of_requests
 from reports.rundir import locust
 from reports.rundir.events import Emit
 

@@ -41,8 +41,8 @@ from chaos.engine.view import View
 from chaos.nemesis.lockout import LockedOut, why_held, why_locked
 from chaos.planning.prepare import Prepared, alerts_of
 from chaos.playbook.model import AlarmPromise
-from reports.checkers.alarms.recorded import READ_S
 from reports.conclude import conclude
+from reports.judges.checkers.alarms.recorded import READ_S
 from reports.rundir import CheckResult, RunDir, Verdict, played
 from reports.rundir.history import Acknowledgements, file_sizes, write_operations
 from reports.rundir.summary import summary_fields

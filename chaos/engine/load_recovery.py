@@ -1,4 +1,4 @@
-"""Feeds the model of harm (:mod:`reports.harm`) from the statistics of a running load, for drills and probes.
+"""Feeds the model of harm (:mod:`reports.judges.harm`) from the statistics of a running load, for drills and probes.
 
 The statistics count a request in the second in which it has ended, so it is judged in that second. Times are seconds
 of the boot clock.
@@ -15,7 +15,7 @@ from typing import Final
 from chaos.engine.load_window import LoadWindow
 from chaos.engine.system import Clock, Line, Load
 from loadgen.stats import shortest_s
-from reports.harm.baseline import (
+from reports.judges.harm.baseline import (
     WHOLE_LOAD,
     Baselines,
     Request,
@@ -23,9 +23,9 @@ from reports.harm.baseline import (
     Tally,
     baselines_with_later_routes,
 )
-from reports.harm.chance import TIMES_USUAL
-from reports.harm.recovery import Assessment, Recovery
-from reports.harm.work import Backlog
+from reports.judges.harm.chance import TIMES_USUAL
+from reports.judges.harm.recovery import Assessment, Recovery
+from reports.judges.harm.work import Backlog
 
 BASELINE_S: Final = 120.0
 """The longest baseline."""

@@ -15,9 +15,9 @@ if TYPE_CHECKING:
 class LoadWindow:
     """Computes the load's metrics over a time window from its per-second ``lines`` and some ``earlier`` ones.
 
-    Requests count as the verdict counts them (:func:`reports.metrics.is_good`). One that was sent before the window and
-    is still unanswered is overdue: it counts as a failure, with the window's length as its latency. A figure without
-    data is None.
+    Requests count as the verdict counts them (:func:`reports.judges.metrics.is_good`). One that was sent before the
+    window and is still unanswered is overdue: it counts as a failure, with the window's length as its latency. A figure
+    without data is None.
 
     A locustfile's requests count as sent only when they end, so its lines state how many are ``overdue``.
     """

@@ -19,7 +19,7 @@ from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
 from chaos.planning.prepare import ExternalTarget, Prepared
 from chaos.playbook.load import PLAYBOOKS
-from reports.checkers.registry import checks
+from reports.judges.checkers.registry import checks
 from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 
 ROOT = Path(__file__).resolve().parents[2]

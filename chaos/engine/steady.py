@@ -13,7 +13,7 @@ from chaos.engine.stop import StopRequest
 from chaos.engine.system import Clock, Parts
 from chaos.playbook.model import Playbook
 from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolerance, holds
-from reports.customers import is_of_customers
+from reports.judges.customers import is_of_customers
 from reports.rundir.events import Emit
 
 WINDOW_S = 4.0

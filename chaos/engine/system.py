@@ -19,8 +19,8 @@ from blackstart.system import System
 from chaos.actions import Planned
 from chaos.engine.drill.options import DrillOptions
 from chaos.engine.host_sampler import Unmarked, host_sampled
-from reports.alerts.selector import is_of_canaries
-from reports.customers import is_of_customers
+from reports.judges.alerts.selector import is_of_canaries
+from reports.judges.customers import is_of_customers
 from reports.rundir.events import Emit
 from reports.rundir.probes import Probe
 

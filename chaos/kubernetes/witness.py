@@ -16,7 +16,7 @@ from chaos.kubernetes.deaths import Death
 from chaos.kubernetes.pod_secrets import WITHHELD
 from chaos.kubernetes.pods import Pod, selects
 from chaos.kubernetes.site import Site
-from reports.healing import EVENT, WATCH
+from reports.judges.healing import EVENT, WATCH
 from reports.rundir.events import Emit
 
 LOOK_S = 0.1

@@ -22,7 +22,7 @@ class Orchestrated(ABC):
 
     @abstractmethod
     def witnessed(self, emit: Emit, redact: Callable[[str], str]) -> AbstractContextManager[object]:
-        """Within the block, write to the timeline what the orchestrator does, as in :mod:`reports.healing`."""
+        """Within the block, write to the timeline what the orchestrator does, as in :mod:`reports.judges.healing`."""
 
     @abstractmethod
     def follow(self, node: str) -> Callable[[], str]:

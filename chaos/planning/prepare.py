@@ -27,10 +27,10 @@ from chaos.playbook import Playbook
 from chaos.playbook.actions import OneOfAction, held_until, lasts_until_mitigated, moment_of
 from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.rehearsals import ON_A_COPY
-from reports.alerts.selector import is_of_canaries
-from reports.checkers.plug_ins import installed
-from reports.customers import OF_A_TABLE, OF_ALL_TABLES, is_of_customers
-from reports.rehearsals import SURGE
+from reports.judges.alerts.selector import is_of_canaries
+from reports.judges.checkers.plug_ins import installed
+from reports.judges.customers import OF_A_TABLE, OF_ALL_TABLES, is_of_customers
+from reports.judges.words.rehearsals import SURGE
 from reports.rundir.records import Promises
 
 RUNBOOK_CHARACTERS_MAX = 100_000

@@ -20,8 +20,8 @@ from chaos.playbook.actions import lasts_until_new_leader, moment_of
 from chaos.playbook.model import Expect, Playbook
 from chaos.playbook.probes import outcomes
 from loadgen.profiles import profile_named
-from reports.alerts.selector import is_of_canaries
-from reports.metrics import WITHOUT_RECOVERY
+from reports.judges.alerts.selector import is_of_canaries
+from reports.judges.metrics import WITHOUT_RECOVERY
 from reports.rundir.history import CHANGES
 
 

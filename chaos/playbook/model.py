@@ -25,7 +25,7 @@ from chaos.playbook.drill import DrillSpec, ResponsePromises
 from chaos.playbook.probes import AlarmName, Hypothesis, StopCondition
 from loadgen.distributions import KEYS_MAX
 from loadgen.profiles import PROFILES
-from reports.figures import FIGURES_BY_KEY, PLACEHOLDER
+from reports.judges.comparing.figures import FIGURES_BY_KEY, PLACEHOLDER
 
 MODE_PATTERN = r"^(all|one|\d+%|(count|percent|random)\(\d+\)|(leader|follower)-of\([A-Za-z0-9_.:-]+\))$"
 

@@ -13,7 +13,7 @@ from pydantic import AfterValidator, Field, ValidationInfo, field_validator, mod
 from blackstart.options import Strict
 from chaos.faults.fields import NAME_PATTERN, Duration
 from chaos.playbook.questions import ADDRESS, Question, Url
-from reports.alerts.selector import selector_of
+from reports.judges.alerts.selector import selector_of
 
 TOLERANCE_PATTERN = r"^(?:p(\d\d(?:\.\d+)?|100)\s*)?(>=|<=|>|<|==)\s*(\d+(?:\.\d+)?)\s*(ms|s)?$"
 COMPARISONS: dict[str, Callable[[float, float], bool]] = {

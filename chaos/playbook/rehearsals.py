@@ -14,7 +14,7 @@ from blackstart.nodes import NodeRef
 from blackstart.options import Strict
 from chaos.actions import Planned, SystemAction
 from chaos.faults.fields import Duration, Exact
-from reports.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
+from reports.judges.words.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
 
 ON_A_COPY = (RESTORE_BACKUP, UPGRADE)
 """The actions that destroy containers and data, and so are played only on a private copy."""

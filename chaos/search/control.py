@@ -10,7 +10,7 @@ from chaos.search.player import has_injected
 from chaos.search.rates import is_significant, repeats_for
 from chaos.search.schedules import Schedule
 from chaos.search.trials import TRIES, Failure, Trial, Trials
-from reports.expectations import FAILOVER
+from reports.judges.expectations import FAILOVER
 
 
 def play_control(schedule: Schedule, trials: Trials) -> None:

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 
 from blackstart.excuses import Excuse
 from chaos.systems.earlier_runs import Setup, source_in_later_runs
-from reports.checkers.evidence import Item
-from reports.checkers.workloads.journey import NOT_LOOKED_UP
+from reports.judges.checkers.evidence import Item
+from reports.judges.checkers.workloads.journey import NOT_LOOKED_UP
 from reports.rundir import CheckResult, Operation, RunDir, Verdict, read_history
 from reports.rundir.history import CHANGE, CHANGES, EARLIER, JOURNEYS, TRANSACTIONS
 

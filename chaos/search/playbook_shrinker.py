@@ -15,8 +15,8 @@ from chaos.search.schedules import Schedule, Strike, without_idle_time
 from chaos.search.shrinker import Shrinker
 from chaos.search.strengthening import LONGER_S, Limits
 from chaos.search.trials import Failure, Trials
+from reports.judges.violations import violation_times
 from reports.rundir import FaultRecord
-from reports.violations import violation_times
 
 REPLAYS = 5
 """Of the whole schedule. One that fails every second time passes them all in 3 searches of 100."""

@@ -18,7 +18,7 @@ from chaos.search.earlier_writes import of_an_earlier_run, sample_after
 from chaos.search.schedules import schedule_of
 from chaos.systems.earlier_runs import EarlierRuns
 from chaos.systems.system import ExternalSystem
-from reports.run_claims import OF_THE_PLATFORM
+from reports.judges.run_claims import OF_THE_PLATFORM
 from reports.rundir import Operation, RunDir, Verdict
 
 

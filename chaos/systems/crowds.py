@@ -17,7 +17,7 @@ from blackstart.change import Effect
 from blackstart.fault import Spec
 from chaos.engine.system import Faults, Injection
 from chaos.systems.load import CustomLoad
-from reports.rehearsals import SURGE
+from reports.judges.words.rehearsals import SURGE
 from reports.rundir.clock import boot_s
 from reports.rundir.tail import Tail
 

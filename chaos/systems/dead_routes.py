@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Final
 
-from reports.harm.baseline import Request, baselines_with_later_routes, between
-from reports.harm.history import request_of
-from reports.harm.limits import Limits, Severity, latest_requests
+from reports.judges.harm.baseline import Request, baselines_with_later_routes, between
+from reports.judges.harm.history import request_of
+from reports.judges.harm.limits import Limits, Severity, latest_requests
 from reports.rundir import Operation
 from reports.rundir.history import JOURNEYS, REQUEST
 

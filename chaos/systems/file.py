@@ -32,7 +32,7 @@ from chaos.systems.exploring import Exploring
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.recorder import UNREAD_SHARE
-from reports.checkers.workloads.registry import DEFAULT, playable, workload_named
+from reports.judges.checkers.workloads.registry import DEFAULT, playable, workload_named
 
 EXAMPLE = Path(__file__).with_name("example.yaml")
 WORD_PATTERN = r"^[a-z0-9][a-z0-9_.-]{0,62}$"

@@ -41,7 +41,7 @@ from loadgen.journey.verification import NotRestarted
 from loadgen.journey.visitor import writes_in
 from loadgen.urls import routes_of
 from loadgen.workloads.journey import Written
-from reports.rehearsals import RESTORE_BACKUP
+from reports.judges.words.rehearsals import RESTORE_BACKUP
 from reports.rundir import RunDir
 from reports.rundir.history import SWEEP, read_history
 from reports.rundir.tail import Tail

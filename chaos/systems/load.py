@@ -48,10 +48,10 @@ from loadgen.fleet import Credentials, Driver
 from loadgen.profiles import profile_named
 from loadgen.recorder import ORDERS_VARIABLE, TABLE, Orders, encoded
 from loadgen.workloads.register import LISTS, mix_of
-from reports.checkers.evidence import History
-from reports.checkers.promises.elements import form_of
-from reports.checkers.promises.losses import losses_of
-from reports.checkers.workloads.registry import DEFAULT
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.promises.elements import form_of
+from reports.judges.checkers.promises.losses import losses_of
+from reports.judges.checkers.workloads.registry import DEFAULT
 from reports.rundir import Operation, RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import SWEEP, Acknowledgements, read_history

@@ -15,7 +15,7 @@ from chaos.systems.file import OwnLoad
 from chaos.systems.load import NOTHING_READ, CustomLoad, Launch
 from chaos.systems.locust_control import LocustControl, Process
 from loadgen.locustfile.messages import COMMAND
-from reports.checkers.application_writes import why_unproven
+from reports.judges.checkers.application_writes import why_unproven
 from reports.rundir.history import read_history
 
 _IMPORTS = re.compile(rb"^\s*(from|import) +blackstart(\.| +import +)locust\b", re.MULTILINE)

@@ -12,9 +12,9 @@ from blackstart.history import EVENTUAL
 from blackstart.nodes import NodeRef, select
 from chaos.systems.file import ONLY_DURABILITY, TargetFile, TargetRole
 from chaos.systems.locustfile import declares_writes
-from reports.checkers.workloads.queue import AT_MOST_ONCE
-from reports.checkers.workloads.registry import workload_named
-from reports.checkers.workloads.strength import STRICT
+from reports.judges.checkers.workloads.queue import AT_MOST_ONCE
+from reports.judges.checkers.workloads.registry import workload_named
+from reports.judges.checkers.workloads.strength import STRICT
 from reports.rundir.records import Promises
 
 

@@ -43,10 +43,10 @@ from chaos.systems.load import canary_zones, check_load
 from chaos.systems.moments import observable, why_unobservable
 from chaos.systems.promises import as_written, promises_of
 from loadgen.urls import RATE_MAX
-from reports.checkers.workloads.registry import DEFAULT
-from reports.customers import is_of_customers
-from reports.healing import ROLLOUT
-from reports.rehearsals import SURGE
+from reports.judges.checkers.workloads.registry import DEFAULT
+from reports.judges.customers import is_of_customers
+from reports.judges.healing import ROLLOUT
+from reports.judges.words.rehearsals import SURGE
 
 FEWER = "Choose fewer targets, or say 'safety: {unsafe: true}' in the playbook."
 OF_ANY_SYSTEM = {"alarms", "quiet", "response", "healing", "failover"}

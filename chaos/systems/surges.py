@@ -13,7 +13,7 @@ from typing import Any
 from chaos.actions import Planned
 from chaos.engine.system import Line
 from chaos.planning.plan import RunPlan
-from reports.rehearsals import SURGE
+from reports.judges.words.rehearsals import SURGE
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
 

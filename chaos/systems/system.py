@@ -52,8 +52,8 @@ from chaos.systems.resolve import ResolvedTargets, system_on
 from chaos.systems.surges import Surges
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.journey.verification import NotRestarted
-from reports.checkers.registry import checks
-from reports.rehearsals import SURGE
+from reports.judges.checkers.registry import checks
+from reports.judges.words.rehearsals import SURGE
 from reports.rundir import CheckResult, Leftovers, read_events, read_history
 
 FIRST_ANSWERS_S = 3.0

@@ -39,8 +39,8 @@ from cluster.sim.invariants import Violation
 from cluster.sim.loop import Livelock, Stalled
 from cluster.sim.probes import Buggify
 from cluster.sim.simulation import ConditionNotMet, NodeBug
-from reports.checkers import durability, eventual_reads, linearizability, transactions
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, eventual_reads, linearizability, transactions
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import WRITES
 

@@ -28,7 +28,7 @@ from cluster.gameday.simulated.clock import START_BOOT_S
 from cluster.gameday.simulated.system import SHARED
 from cluster.sim.properties import PROPERTIES as INVARIANTS
 from reports.conclude import publish
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.rundir import CheckResult, HistoryWriter, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir, Verdict
 
 CHECKS: Final = ("durability", "linearizability", "eventual_reads")

@@ -29,7 +29,7 @@ from cluster.runtime.base import Cluster
 from cluster.runtime.control import Control
 from cluster.runtime.embedded import LOOPBACK, EmbeddedCluster
 from cluster.runtime.state import load
-from cluster.supervisor import shift as standing
+from cluster.supervisor import shift
 from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
@@ -64,7 +64,7 @@ class ClusterObserver:
         self._ailments, self._scrub = Ailments(), scrub_watch.ScrubWatch()
         self._verified_at = 0.0
         self._now_s = canary_run.host.now_s
-        self._shift = standing.StandingShift(cluster.id, cluster.state_dir, canary_run.watched.canaries, self._emit)
+        self._shift = shift.StandingShift(cluster.id, cluster.state_dir, canary_run.watched.canaries, self._emit)
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
         """Create the canaries' own table, so that they do not depend on a load."""
@@ -174,7 +174,7 @@ def cluster_target(cluster: Cluster) -> MonitorTarget:
         companion=partial(ClusterObserver, cluster),
         registered=partial(Use, cluster.state_dir, "canaries"),
         routers=_router_metrics(cluster, zones),
-        findings=(*rules_of(node.role for node in cluster.nodes.values()), *scrub_watch.RULES, standing.RULE),
+        findings=(*rules_of(node.role for node in cluster.nodes.values()), *scrub_watch.RULES, shift.RULE),
     )
 
 

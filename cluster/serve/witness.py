@@ -224,8 +224,8 @@ class Witness:
 
     def judge(self, access_key: str) -> WitnessVerdict:
         """Do a final read of each item, then check the account's entire history."""
-        from reports.checkers import durability, linearizability
-        from reports.checkers.evidence import History
+        from reports.judges.checkers import durability, linearizability
+        from reports.judges.checkers.evidence import History
 
         known = self._accounts.get(account_of(access_key), WitnessedAccount())
         if known.too_large:

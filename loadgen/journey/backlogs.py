@@ -6,7 +6,7 @@ import threading
 from collections import defaultdict, deque
 
 from loadgen.workloads.journey import Written
-from reports.harm.work import Backlog, work_route
+from reports.judges.harm.work import Backlog, work_route
 from reports.rundir.clock import boot_s
 
 

@@ -19,7 +19,7 @@ from loadgen.journey.site import Denied, Failed, NotLookedUp, Refused, Site
 from loadgen.journey.templates import Value
 from loadgen.journey.usual_answer import UsualAnswer
 from loadgen.workloads.journey import Terms, Written, has_several_writes, ids_of, values_in
-from reports.checkers.workloads.journey import NOT_LOOKED_UP
+from reports.judges.checkers.workloads.journey import NOT_LOOKED_UP
 from reports.rundir.clock import boot_s
 
 PAGES_MAX = 10_000

@@ -2,7 +2,7 @@
 
 The next write would hide a loss. So there is one writer, who reads before each write, and does not write until a read
 has succeeded. It must show the last acknowledged value, or one whose write got no answer, which may take effect at any
-time. :mod:`reports.checkers.replaced_writes` judges that from the recorded reads.
+time. :mod:`reports.judges.checkers.replaced_writes` judges that from the recorded reads.
 
 An application may also confirm a write while its store is down. So one write is sent at the beginning of an outage,
 unless the read has hung: that write would then wait as well, and land on what the store has recovered.

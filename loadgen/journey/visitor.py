@@ -20,7 +20,7 @@ from loadgen.journey.session import SessionLost
 from loadgen.journey.site import Failed, NotLookedUp, Refused
 from loadgen.recorder import OUTSIDE, Recorder
 from loadgen.workloads.journey import Journeys, Terms, Written, values_in
-from reports.harm.work import overdue, work_route
+from reports.judges.harm.work import overdue, work_route
 from reports.rundir.clock import boot_ns, boot_s
 from reports.rundir.history import CHANGE, JOURNEYS, REQUEST, HistoryWriter, Operation
 

@@ -10,7 +10,7 @@ from blackstart.client import Client, Invocation
 from blackstart.history import Anomaly, Call, Model
 from blackstart.workload import WRITES_A_KEY
 from loadgen.workloads.objects import ObjectWorkload
-from reports.checkers.workloads import bank
+from reports.judges.checkers.workloads import bank
 
 ACCOUNTS = "abcde"
 AMOUNT_MAX = 5

@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Literal
 from blackstart.history import LINEARIZABLE, Anomaly, Call, Model
 from blackstart.workload import Workload
 from loadgen.workloads.list_append import Transactional
-from reports.checkers.workloads import kv, mutex, transactional
+from reports.judges.checkers.workloads import kv, mutex, transactional
 
 
 class KeyValue(Workload):

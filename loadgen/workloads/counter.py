@@ -8,7 +8,7 @@ from typing import ClassVar
 
 from blackstart.history import EVENTUAL, LINEARIZABLE, Anomaly, Call, Model
 from loadgen.workloads.objects import ObjectWorkload
-from reports.checkers.workloads import counter
+from reports.judges.checkers.workloads import counter
 
 
 class Counters(ObjectWorkload):

@@ -18,7 +18,7 @@ import msgspec
 from blackstart.client import Invocation
 from blackstart.history import Anomaly, Call, Model
 from blackstart.workload import Workload, WorkloadSettings
-from reports.checkers.workloads import journey
+from reports.judges.checkers.workloads import journey
 
 _VALUE = re.compile(r"bs[0-9a-f]{6}[0-9]{10}", re.IGNORECASE)
 """Of one length, so that none contains another; only small letters and digits, so that most fields take it."""

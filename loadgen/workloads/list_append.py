@@ -12,7 +12,7 @@ from blackstart.client import BadClient, Client, Invocation
 from blackstart.history import LINEARIZABLE, Anomaly, Call, Model
 from blackstart.workload import Workload
 from loadgen.workloads.objects import converted
-from reports.checkers.workloads import transactional
+from reports.judges.checkers.workloads import transactional
 
 STEPS_MAX = 4
 

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 
 from blackstart.history import Anomaly, Call, Model
 from loadgen.workloads.objects import ObjectWorkload
-from reports.checkers.workloads import queue
+from reports.judges.checkers.workloads import queue
 
 
 class Queues(ObjectWorkload):

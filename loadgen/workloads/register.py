@@ -16,7 +16,7 @@ from blackstart.workload import WRITES_A_KEY, Completion, Workload, WorkloadSett
 from loadgen.distributions import make
 from loadgen.profiles import profile_named
 from loadgen.workloads.held_keys import HeldKeys
-from reports.checkers.workloads import register
+from reports.judges.checkers.workloads import register
 
 LISTS = "list-append"
 """The one load profile that appends to values instead."""

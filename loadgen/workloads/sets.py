@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 
 from blackstart.history import EVENTUAL, LINEARIZABLE, Anomaly, Call, Model
 from loadgen.workloads.objects import ObjectWorkload
-from reports.checkers.workloads import sets
+from reports.judges.checkers.workloads import sets
 
 
 class Sets(ObjectWorkload):

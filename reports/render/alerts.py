@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from blackstart._shared.phrases import listed, seconds
-from reports.alerts.grading import MUTED, period_of, word_for_telling
+from reports.judges.alerts.grading import MUTED, period_of, word_for_telling
 from reports.render.charts import Axis
 from reports.render.lanes import Lane, Timeline, bar
 from reports.render.layout import Section, html

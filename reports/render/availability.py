@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from blackstart._shared.phrases import counted, percent
-from reports import metrics, wording
-from reports.checkers.evidence import WORDS
-from reports.customers import is_of_customers
+from reports.judges import metrics
+from reports.judges.checkers.evidence import WORDS
+from reports.judges.customers import is_of_customers
+from reports.judges.words import wording
 from reports.render.layout import Section, html
 from reports.render.load_chart import load_chart
 from reports.render.run import ReportedRun

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from blackstart._shared.phrases import counted, seconds
-from reports import recovery_wording
-from reports.figures import STEPS, recovery_step
+from reports.judges.comparing.figures import STEPS, recovery_step
+from reports.judges.system_report import Failover, SystemReport
+from reports.judges.words import recovery_wording
 from reports.render.layout import Section, html
 from reports.render.run import ReportedRun
 from reports.rundir import Chain, FaultRecord, Recovery, Step, Verdict
-from reports.system_report import Failover, SystemReport
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,15 +8,15 @@ from typing import Any, NamedTuple
 
 from blackstart._shared.phrases import capitalised, counted, every, listed
 from blackstart.claims import Claim
-from reports import wording
-from reports.checkers.application_writes import NAME as JOURNEY
-from reports.checkers.registry import checks
-from reports.rehearsals import wording_of
+from reports.judges.checkers.application_writes import NAME as JOURNEY
+from reports.judges.checkers.registry import checks
+from reports.judges.violations import by_time
+from reports.judges.words import wording
+from reports.judges.words.rehearsals import wording_of
 from reports.render import anomaly
 from reports.render.layout import Section, html, list_section
 from reports.render.run import ReportedRun
 from reports.rundir import CheckResult, Finding, Verdict
-from reports.violations import by_time
 
 FACTS_FIRST = ("operation", "op", "key", "value", "observed", "outcome", "invoked_s", "ended_s")
 NO_FACTS = ("what", "related", "writer")

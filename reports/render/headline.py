@@ -11,14 +11,14 @@ from collections.abc import Collection, Sequence
 from blackstart._shared.phrases import capitalised, counted, every, listed, truncated
 from blackstart.claims import Claim, as_id
 from blackstart.excuses import Excuse
-from reports import wording
-from reports.checkers import application_writes
-from reports.checkers.corruption import Tally
-from reports.checkers.registry import checks
-from reports.expectations import STEADY_STATE
-from reports.first_violation import Circumstances, Violation, circumstances
-from reports.lost_writes import known_lost
-from reports.run_claims import fault_claim_id
+from reports.judges.checkers import application_writes
+from reports.judges.checkers.corruption import Tally
+from reports.judges.checkers.registry import checks
+from reports.judges.expectations import STEADY_STATE
+from reports.judges.lost_writes import known_lost
+from reports.judges.run_claims import fault_claim_id
+from reports.judges.words import wording
+from reports.judges.words.first_violation import Circumstances, Violation, circumstances
 from reports.rundir import CheckResult, FaultRecord, Plan, Verdict
 
 CHARACTERS_MAX = 125

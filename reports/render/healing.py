@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from blackstart._shared.phrases import counted, seconds
-from reports import healing
+from reports.judges import healing
 from reports.render import lanes
 from reports.render.charts import Axis
 from reports.render.lanes import Lane

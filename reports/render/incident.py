@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from blackstart._shared.phrases import capitalised, counted, sentence, span
-from reports.drill import summary
-from reports.drill.expectations import PREFIX
-from reports.drill.steps import GRADE_WORDS, MITIGATED, STEPS, impact
-from reports.drill.timeline import zone_at
+from reports.judges.drill import summary
+from reports.judges.drill.expectations import PREFIX
+from reports.judges.drill.steps import GRADE_WORDS, MITIGATED, STEPS, impact
+from reports.judges.drill.timeline import zone_at
 from reports.render.headline import clauses, fitting
 from reports.render.layout import Fact, Section, Statement, Tile, html
 from reports.render.run import ReportedRun

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from markupsafe import Markup
 
 from blackstart._shared.phrases import capitalised, counted, seconds
-from reports.checkers.corruption import Tally
+from reports.judges.checkers.corruption import Tally
 from reports.render.layout import Section, html
 from reports.render.run import ReportedRun
 from reports.rundir import DamageEntry

@@ -12,9 +12,9 @@ import msgspec
 from markupsafe import Markup
 
 from blackstart._shared.phrases import capitalised, whole_percent
-from reports import canaries
-from reports.lost_writes import lost_in
-from reports.pressure import SHARE_MAX
+from reports.judges import canaries
+from reports.judges.lost_writes import lost_in
+from reports.judges.pressure import SHARE_MAX
 from reports.render import charts, lanes
 from reports.render.charts import Axis, Bin
 from reports.render.lanes import Bar, Key, Lane, Level, Shape, Timeline

@@ -14,10 +14,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from blackstart._shared.phrases import shortened, truncated
+from reports.judges.violations import violation_times
 from reports.render.lanes import Remark
 from reports.rundir import Event, FaultRecord, Verdict
 from reports.rundir.logs import START_S, LogLine
-from reports.violations import violation_times
 
 BEFORE_S, AFTER_S = 0.5, 5.0
 BOOT_S = 2.0

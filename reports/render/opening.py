@@ -8,12 +8,12 @@ from datetime import datetime
 
 from blackstart._shared.phrases import counted, latency, moment, percent, seconds, sentence, shortened, span
 from blackstart.system import Chart
-from reports import recovery_wording, wording
-from reports.drill.expectations import PREFIX as RESPONSE
-from reports.drill.secrecy import is_drill
-from reports.figures import recovery_step, with_figures
-from reports.lost_writes import WriteTotal, unfinished_in, write_total
-from reports.metrics import percentile
+from reports.judges.comparing.figures import recovery_step, with_figures
+from reports.judges.drill.expectations import PREFIX as RESPONSE
+from reports.judges.drill.secrecy import is_drill
+from reports.judges.lost_writes import WriteTotal, unfinished_in, write_total
+from reports.judges.metrics import percentile
+from reports.judges.words import recovery_wording, wording
 from reports.render import healing, incident
 from reports.render.headline import clauses, fitting, headline
 from reports.render.lanes import Timeline

@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from blackstart._shared.phrases import capitalised, counted, latency, seconds
 from blackstart.history import NEVER_NS
 from blackstart.system import Chart
-from reports import wording
-from reports.checkers.application_writes import NAME as JOURNEY
-from reports.checkers.application_writes import fates_in_words
-from reports.expectations import STEADY_STATE
-from reports.first_violation import Violation, circumstances
-from reports.metrics import SLOW_S
-from reports.pressure import HostPressure
+from reports.judges.checkers.application_writes import NAME as JOURNEY
+from reports.judges.checkers.application_writes import fates_in_words
+from reports.judges.expectations import STEADY_STATE
+from reports.judges.metrics import SLOW_S
+from reports.judges.pressure import HostPressure
+from reports.judges.words import wording
+from reports.judges.words.first_violation import Violation, circumstances
 from reports.render import healing, lanes, logs
 from reports.render.charts import Axis, nice_ceiling
 from reports.render.lanes import Key, Lane, Remark, Timeline, packed

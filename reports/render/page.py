@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from markupsafe import Markup
 
 from blackstart._shared.phrases import capitalised, counted, every
-from reports import recovery_wording, wording
-from reports.judge import Evidence
+from reports.judges.judge import Evidence
+from reports.judges.words import recovery_wording, wording
 from reports.render import (
     alerts,
     availability,

@@ -8,12 +8,12 @@ from __future__ import annotations
 import time
 
 from blackstart._shared.phrases import counted, sentence, span
-from reports.drill import summary
-from reports.drill.account import Account
-from reports.drill.player_steps import UNSEEN, PlayerStep
-from reports.drill.steps import GRADE_WORDS, STEPS, losses
-from reports.drill.timeline import clock_of, zone_at
-from reports.harm.work import is_work
+from reports.judges.drill import summary
+from reports.judges.drill.account import Account
+from reports.judges.drill.player_steps import UNSEEN, PlayerStep
+from reports.judges.drill.steps import GRADE_WORDS, STEPS, losses
+from reports.judges.drill.timeline import clock_of, zone_at
+from reports.judges.harm.work import is_work
 from reports.render.markdown import as_text, bullets, code_block, table
 from reports.rundir.verdict import RouteImpact
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from blackstart._shared.phrases import capitalised, counted, every
-from reports.harm.course import State
-from reports.harm.history import requests_by_route
-from reports.metrics import SLOW_S
+from reports.judges.harm.course import State
+from reports.judges.harm.history import requests_by_route
+from reports.judges.metrics import SLOW_S
+from reports.judges.review.aftermath import aftermath
+from reports.judges.review.alarms import reviewed
+from reports.judges.review.impact import impact, worst_first
 from reports.render.layout import Section, html
 from reports.render.run import ReportedRun
-from reports.review.aftermath import aftermath
-from reports.review.alarms import reviewed
-from reports.review.impact import impact, worst_first
 
 WORST_SHOWN = 5
 """Partitions and keys to list."""

@@ -10,20 +10,21 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from blackstart.system import Summary
-from reports import metrics, wording
-from reports.alerts.timeline import watched_in
-from reports.checkers.registry import checks, run_checks
-from reports.drill.account import Account
-from reports.first_violation import Violation, first_violation
-from reports.judge import Evidence, ending, gather
-from reports.named_results import with_named_results
+from reports.judges import metrics
+from reports.judges.alerts.timeline import watched_in
+from reports.judges.checkers.registry import checks, run_checks
+from reports.judges.drill.account import Account
+from reports.judges.judge import Evidence, ending, gather
+from reports.judges.named_results import with_named_results
+from reports.judges.run_claims import decided
+from reports.judges.violations import times_of
+from reports.judges.words import wording
+from reports.judges.words.first_violation import Violation, first_violation
 from reports.render import logs
 from reports.render.charts import Axis
-from reports.run_claims import decided
 from reports.rundir import CheckResult, Event, FaultRecord, RunDir, RunDirError, Verdict
 from reports.rundir.logs import LogLine, read_starts
 from reports.rundir.verdict import AlertRecord
-from reports.violations import times_of
 
 MARGIN_S = 2
 AXIS_MIN_S = 10

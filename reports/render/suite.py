@@ -10,8 +10,8 @@ from typing import NamedTuple
 from xml.etree import ElementTree as Xml
 
 from blackstart._shared.phrases import counted, named, printable
-from reports.figures import SUITES
-from reports.lost_writes import unfinished_in, write_total
+from reports.judges.comparing.figures import SUITES
+from reports.judges.lost_writes import unfinished_in, write_total
 from reports.render.layout import html, style
 from reports.rundir import Verdict
 

@@ -14,8 +14,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 from blackstart._shared.phrases import counted, seconds
-from reports import regressions
-from reports.figures import ALERTED, FIGURES, FIGURES_BY_KEY, RESPONSE_FIGURES, SUITES, Figure, FigureValue
+from reports.judges.comparing import regressions
+from reports.judges.comparing.figures import (
+    ALERTED,
+    FIGURES,
+    FIGURES_BY_KEY,
+    RESPONSE_FIGURES,
+    SUITES,
+    Figure,
+    FigureValue,
+)
 from reports.render.charts import nice_ceiling
 from reports.render.layout import html, script, style
 from reports.rundir import Verdict

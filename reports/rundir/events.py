@@ -68,7 +68,7 @@ pods       of the user's pods. state: begin, with unseen: what the account may n
 pod        what Kubernetes has done to one: the fields of ``PodEvent`` in :mod:`reports.rundir.verdict`
 lobby      of a drill. state: open, with left_out: {route: the error that it has without a fault}; closed
 deadline   of a drill. of: repair | diagnosis, until_s: when the players' time for it ends
-step       of a drill on a private copy: what the players have done, as in :mod:`reports.drill.player_steps`
+step       of a drill on a private copy: what the players have done, as in :mod:`reports.judges.drill.player_steps`
 awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
 remains    of a drill, when it changes: what is left of the fault although the load is healthy, or ""
 restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again

@@ -15,8 +15,8 @@ from cluster.sim.deploy import deploy, zone_of
 from cluster.sim.simulation import ConditionNotMet
 from cluster.sim.world import SimWorld
 from loadgen.profiles import Profile
-from reports.checkers import durability, eventual_reads, linearizability
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, eventual_reads, linearizability
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult
 
 MIXED = Profile(

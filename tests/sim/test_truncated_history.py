@@ -4,7 +4,7 @@ import os
 import shutil
 
 from chaos import cli
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.rundir import RunDir
 
 PLAYBOOK = """

@@ -95,7 +95,7 @@ def test_every_step_fits_when_its_subject_was_the_last_to_change(land):
 @pytest.mark.parametrize(
     ("file", "steps"),
     [
-        ("reports/harm/baseline.py", {"audit", "rehearsals", "search"}),
+        ("reports/judges/harm/baseline.py", {"audit", "rehearsals", "search"}),
         ("canaries/alarms/traffic.py", {"customers", "places", "monitor"}),
         ("canaries/history/series.py", {"monitor"}),
         ("loadgen/loop.py", {"systems"}),
@@ -109,14 +109,14 @@ def test_an_edit_of_shared_code_plays_each_way_in_and_the_steps_that_rely_on_it(
 def test_the_most_direct_step_comes_first_and_then_the_shortest():
     minutes = {"named": 9, "fleet": 5, "short": 1, "driver": 0.5, "far": 0.1, "unrelated": 0.1}
     steps = [Step(name, minutes[name], "", f"loadgen/{name}.py") for name in minutes]
-    steps[0] = steps[0]._replace(subject="reports/harm")
+    steps[0] = steps[0]._replace(subject="reports/judges/harm")
     imports = [
-        "loadgen/fleet.py:from reports.harm.baseline import Baselines",
+        "loadgen/fleet.py:from reports.judges.harm.baseline import Baselines",
         "loadgen/short.py:    from reports import judge, harm  # late",
         "loadgen/driver.py:import loadgen.fleet",
         "loadgen/far.py:from loadgen.driver import (",
     ]
-    history = History("", [["reports/harm/baseline.py"]], Reliance(steps, imports))
+    history = History("", [["reports/judges/harm/baseline.py"]], Reliance(steps, imports))
     assert [step.name for step in sorted(steps, key=history.turn)][:4] == ["named", "short", "fleet", "driver"]
     assert set(minutes) - set(history.last_changes) == {"far", "unrelated"}
 

@@ -10,8 +10,8 @@ import pytest
 
 from blackstart.claims import Claim
 from blackstart.excuses import Excuse
+from reports.judges.words.wording import BUSY_HOST
 from reports.rundir import Verdict
-from reports.wording import BUSY_HOST
 from tests.helpers.places import ROOT
 from tests.helpers.plugins.busy_host import is_spoiled_by_the_host, last_result
 

@@ -14,7 +14,7 @@ from canaries.dashboard.state import PageState
 from canaries.history.series import FINE_S
 from canaries.history.served import Part, Period, read_served
 from canaries.model.timing import COARSE_S
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.render.charts import Bin
 from reports.render.picture.state import HISTORY_S
 

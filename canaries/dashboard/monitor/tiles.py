@@ -21,7 +21,7 @@ from canaries.history.served import Part
 from canaries.model.catalog import Entry, QuietPeriod
 from canaries.model.config import SUCCESSES
 from canaries.watch.maintenance import is_chosen
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
 from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.state import AlarmState
 

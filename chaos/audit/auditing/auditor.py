@@ -34,7 +34,7 @@ from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S, duration_s
 from chaos.audit.planning.series import REHEARSALS, SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Experiment
 from chaos.audit.playing.runner import Runner
-from reports.audit.result import Audit, Finding, Untested
+from reports.judges.audit import Audit, Finding, Untested
 from reports.rundir.clock import boot_s
 
 SHORT_WAIT_S = 10.0

@@ -14,7 +14,7 @@ from chaos.audit.model.layout import Place
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.runner import Runner
-from reports.audit.result import Control
+from reports.judges.audit import Control
 
 Group = Sequence[Place]
 

@@ -18,7 +18,7 @@ from chaos.audit.planning.series import SURGE_EXPERIMENT, UPGRADE_EXPERIMENT, Ex
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals.upgrade import changed_services
 from loadgen.ports import host_and_port
-from reports.audit.result import Untested
+from reports.judges.audit import Untested
 
 
 def examine(runner: Runner, experiment: Experiment, recovery_s: float) -> Examination:

@@ -24,7 +24,7 @@ from chaos.audit.planning.series import SURGE_CONTROL, SURGE_EXPERIMENT
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals import capacity
 from loadgen.urls import RATE_MAX, routes_of
-from reports.harm.baseline import between
+from reports.judges.harm.baseline import between
 from reports.rundir.clock import boot_s
 
 HELD, PEAK, SURGE_S = 0.6, 3.0, 5.0

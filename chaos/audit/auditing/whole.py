@@ -37,7 +37,7 @@ from chaos.audit.planning.series import Experiment, impossible, refuse_unmatched
 from chaos.audit.playing.runner import Runner
 from chaos.audit.rehearsals.steps import refuse_steps_without_shell
 from chaos.engine.stop import StopRequest
-from reports.audit.result import Audit, Finding, Untested
+from reports.judges.audit import Audit, Finding, Untested
 from reports.rundir.clock import boot_s
 
 TIMEOUT_S = 10.0

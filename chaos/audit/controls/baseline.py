@@ -16,7 +16,7 @@ from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import NotRestarted, write_some
-from reports.audit.result import WITHOUT_FAULT, Finding
+from reports.judges.audit import WITHOUT_FAULT, Finding
 
 BASELINE_LOAD_S = BEFORE_S + AFTER_S
 

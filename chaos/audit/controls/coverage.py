@@ -9,7 +9,7 @@ from blackstart.excuses import Excuse
 from chaos.audit.controls.scope import is_counted_queue
 from chaos.audit.model.layout import Layout, Place
 from chaos.audit.planning.gaps import Gap, on_volume
-from reports.audit.result import Control, volumes_in_words
+from reports.judges.audit import Control, volumes_in_words
 
 
 def replace_gaps(known: Sequence[Gap], controls: Sequence[Control], layout: Layout) -> tuple[list[Gap], list[Gap]]:

@@ -21,7 +21,7 @@ from loadgen.journey.trial import Trial
 from loadgen.journey.updates import Shown, read_item
 from loadgen.journey.verification import RETRY_S, NotRestarted
 from loadgen.workloads.journey import Written
-from reports.audit.result import Control, volumes_in_words
+from reports.judges.audit import Control, volumes_in_words
 from reports.rundir.clock import boot_s
 
 KEPT, UNREAD, READ, LATER = 2, 6, 2, 2

@@ -8,7 +8,7 @@ from chaos.audit.copy.project import Project, declared_links
 from chaos.audit.model.layout import Layout, Link
 from chaos.audit.planning.gaps import advice_for, possible_links
 from chaos.audit.planning.series import tiers
-from reports.audit.result import Audit, Dependency, ServiceInfo
+from reports.judges.audit import Audit, Dependency, ServiceInfo
 
 
 def describe(result: Audit, layout: Layout, project: Project) -> None:

@@ -38,7 +38,7 @@ from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
 from loadgen import urls
 from loadgen.clients.base import Usage
-from reports.harm.baseline import SUFFERERS_MIN, Request, Tally, are_stray
+from reports.judges.harm.baseline import SUFFERERS_MIN, Request, Tally, are_stray
 from reports.rundir.clock import boot_s
 
 LONGER_BASELINE_S = 30.0

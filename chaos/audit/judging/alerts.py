@@ -6,7 +6,7 @@ from typing import Final
 
 from chaos.audit.judging.observation import Observation
 from chaos.audit.planning.series import Experiment
-from reports.audit.result import AlertOutcome, Audit, Finding, Untested
+from reports.judges.audit import AlertOutcome, Audit, Finding, Untested
 from reports.rundir.verdict import AlertGrade
 
 REMEDY: Final = (

@@ -20,11 +20,11 @@ from chaos.audit.planning.effects import LIMITS, LIMITS_AFTER_A_SURGE, LIMITS_UN
 from chaos.audit.planning.series import RECREATE, SILENT, Experiment
 from chaos.systems.troubles import Cause
 from loadgen.urls import routes_of
-from reports.audit.result import WITHOUT_FAULT, Cell, Untested
-from reports.checkers.application_writes import DISAGREEING, DOUBTS
-from reports.checkers.workloads.journey import LATE, NEVER_FINISHED
-from reports.harm.baseline import Baselines, between
-from reports.harm.work import is_work, work_route
+from reports.judges.audit import WITHOUT_FAULT, Cell, Untested
+from reports.judges.checkers.application_writes import DISAGREEING, DOUBTS
+from reports.judges.checkers.workloads.journey import LATE, NEVER_FINISHED
+from reports.judges.harm.baseline import Baselines, between
+from reports.judges.harm.work import is_work, work_route
 
 ENDS_OF_WORK = {NEVER_FINISHED: "never finished", LATE: "late"}
 AMPLIFIED = 2.0

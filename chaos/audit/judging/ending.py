@@ -16,10 +16,19 @@ from blackstart._shared.phrases import latency, shortened, whole_percent
 from chaos.audit.judging.errors import errors_of, is_timeout
 from chaos.audit.judging.observation import TAIL_S, Services
 from chaos.systems.troubles import Cause, Trouble
-from reports.harm.baseline import WHOLE_LOAD, Baselines, Request, Requests, Tally, between, percentile_s, total_of
-from reports.harm.course import State
-from reports.harm.limits import Limits, Severity, latest_requests
-from reports.harm.recovery import Assessment, assess
+from reports.judges.harm.baseline import (
+    WHOLE_LOAD,
+    Baselines,
+    Request,
+    Requests,
+    Tally,
+    between,
+    percentile_s,
+    total_of,
+)
+from reports.judges.harm.course import State
+from reports.judges.harm.limits import Limits, Severity, latest_requests
+from reports.judges.harm.recovery import Assessment, assess
 
 
 class Sign(Enum):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from reports.harm.baseline import Request
+from reports.judges.harm.baseline import Request
 from reports.rundir.history import UNANSWERED
 
 TIMEOUT = re.compile(rf"(^|: )({UNANSWERED}$|TimeoutError)")

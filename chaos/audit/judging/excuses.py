@@ -19,8 +19,8 @@ from chaos.audit.model.layout import Store
 from chaos.audit.planning.effects import LIMITS
 from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
-from reports.harm.baseline import Tally
-from reports.harm.course import State
+from reports.judges.harm.baseline import Tally
+from reports.judges.harm.course import State
 
 QUIET_MACHINE = "run it again on a quiet machine"
 

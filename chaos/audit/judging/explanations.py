@@ -14,7 +14,7 @@ from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import OF_THE_DISK, RECREATE, SILENT, UNREACHABLE, Experiment
 from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
-from reports.audit.result import WITHOUT_FAULT
+from reports.judges.audit import WITHOUT_FAULT
 from reports.rundir.logs import COLOUR, shape_of
 
 LINES_A_SERVICE, LINES_MAX, LINE_CHARACTERS = 3, 8, 240

@@ -15,7 +15,7 @@ from chaos.audit.judging.records import Record, open_doubt, records_of, too_few_
 from chaos.audit.judging.suspects import LASTING, Suspect, loss_id
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import Experiment
-from reports.audit.result import Audit, Finding, Outcome, Untested
+from reports.judges.audit import Audit, Finding, Outcome, Untested
 
 
 class Findings:

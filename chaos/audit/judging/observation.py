@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 from chaos.audit.model.layout import Link
 from chaos.systems.troubles import Trouble
-from reports.audit.result import Writes
-from reports.harm.baseline import Request
-from reports.harm.recovery import Standing, standing_of
-from reports.pressure import LINGERS_S, HostPressure
+from reports.judges.audit import Writes
+from reports.judges.harm.baseline import Request
+from reports.judges.harm.recovery import Standing, standing_of
+from reports.judges.pressure import LINGERS_S, HostPressure
 from reports.rundir import CheckResult
 from reports.rundir.host import HostSample
 from reports.rundir.verdict import AlertReview

@@ -15,8 +15,8 @@ from chaos.audit.judging.analysis import Analysis
 from chaos.audit.judging.observation import Exposure
 from chaos.audit.judging.suspects import FACTS, Suspect
 from chaos.audit.planning.series import LOST_PERCENT, Experiment
-from reports.audit.result import Untested
-from reports.checkers.application_writes import UNLISTED
+from reports.judges.audit import Untested
+from reports.judges.checkers.application_writes import UNLISTED
 
 REPLAYS_MAX = 2
 EXPOSED_WRITES_MIN = 40

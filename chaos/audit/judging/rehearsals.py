@@ -12,9 +12,9 @@ from chaos.audit.judging.explanations import log_excerpt
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout, Traffic
 from chaos.audit.planning.series import SURGE_EXPERIMENT, Experiment
-from reports.audit.result import Finding, Outcome, Untested, as_label
-from reports.checkers.application_writes import AFTER_THE_BACKUP, DOUBTS, fates_in_words
-from reports.rehearsals import PREREQUISITES, STOP, WARNINGS, wording_of
+from reports.judges.audit import Finding, Outcome, Untested, as_label
+from reports.judges.checkers.application_writes import AFTER_THE_BACKUP, DOUBTS, fates_in_words
+from reports.judges.words.rehearsals import PREREQUISITES, STOP, WARNINGS, wording_of
 from reports.rundir import CheckResult
 
 CAVEATS = {

@@ -12,8 +12,8 @@ from blackstart._shared.phrases import latency, whole_percent
 from chaos.audit.judging.errors import errors_of, is_timeout
 from chaos.audit.judging.observation import TAIL_S, Observation
 from chaos.audit.planning.effects import LIMITS
-from reports.audit.result import Cell
-from reports.harm.baseline import Baselines, Request, Requests
+from reports.judges.audit import Cell
+from reports.judges.harm.baseline import Baselines, Request, Requests
 
 STUCK_S = 1.0
 """A shorter wait may be chance, and the fault may strike that long before it is reported."""

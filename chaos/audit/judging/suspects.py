@@ -12,11 +12,11 @@ from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import Layout
 from chaos.audit.model.stores import client_of
 from chaos.audit.planning.series import UNREACHABLE, Experiment
-from reports.audit.result import WITHOUT_FAULT, one_of
-from reports.checkers.application_writes import fates_in_words
-from reports.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
+from reports.judges.audit import WITHOUT_FAULT, one_of
+from reports.judges.checkers.application_writes import fates_in_words
+from reports.judges.checkers.workloads.journey import DUPLICATED, LATE, LOST, NEVER_FINISHED
+from reports.judges.words.wording import failed_check
 from reports.rundir import CheckResult, Finding
-from reports.wording import failed_check
 
 LASTING = ("down", "recovery", "overload")
 """The kinds of finding that outlast the fault."""

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from operator import attrgetter
 
 from chaos.audit.judging.observation import Host
-from reports.harm.baseline import Baselines, Request
-from reports.harm.history import requests_by_route
+from reports.judges.harm.baseline import Baselines, Request
+from reports.judges.harm.history import requests_by_route
 from reports.rundir import RunDir
 from reports.rundir.clock import boot_s
 from reports.rundir.history import REQUEST, GrowingHistory, Operation

@@ -12,8 +12,8 @@ from chaos.audit.model.headcount import Headcount
 from chaos.audit.model.rehearsals import NONE, Rehearsals
 from loadgen.clients.base import Persistence
 from loadgen.journey.file import parse
-from reports.harm.baseline import Requests, percentile_s
-from reports.harm.work import is_work
+from reports.judges.harm.baseline import Requests, percentile_s
+from reports.judges.harm.work import is_work
 
 Link = tuple[str, str]
 """A service, and one that it calls."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from blackstart._shared.phrases import counted, listed, span
-from reports.audit.result import TimeSpent
+from reports.judges.audit import TimeSpent
 from reports.rundir.clock import boot_s
 
 

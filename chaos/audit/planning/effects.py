@@ -8,7 +8,7 @@ from chaos.audit.model.layout import Layout, Traffic, reachable
 from chaos.audit.planning.series import SILENT, Experiment
 from loadgen.ports import host_and_port
 from loadgen.urls import routes_of
-from reports.harm.limits import Limits
+from reports.judges.harm.limits import Limits
 
 LIMITS = Limits(failing_share=0.1, slowdown=5.0)
 """The lasting harm that is no finding after a fault, a restore or an upgrade."""

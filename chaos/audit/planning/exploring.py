@@ -10,7 +10,7 @@ from chaos.audit.model.layout import Layout, role_of
 from chaos.audit.planning import playbooks
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import series
-from reports.audit.result import Control
+from reports.judges.audit import Control
 
 PROMISED = ("crash", "restart", "pause")
 """What an audit expects of every service."""

@@ -10,7 +10,7 @@ from blackstart._shared.phrases import counted, shortened
 from blackstart.excuses import Excuse, Excused
 from chaos.audit.model.layout import Layout, Link, Store
 from chaos.audit.planning.series import RECREATE, RESTORE_EXPERIMENT, Experiment
-from reports.audit.result import Untested, as_label
+from reports.judges.audit import Untested, as_label
 
 NAMED_MAX = 30
 NEEDS_A_LOGIN = ("HTTP 401", "HTTP 403")

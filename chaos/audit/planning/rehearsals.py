@@ -7,7 +7,7 @@ from typing import Any
 from chaos.audit.model.layout import ROUTE_RATE, Layout, SurgePlan
 from chaos.audit.planning.effects import LIMITS_AFTER_A_SURGE
 from chaos.audit.planning.series import REHEARSALS, RESTORE_EXPERIMENT, SURGE_CONTROL, Experiment
-from reports.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
+from reports.judges.words.rehearsals import RESTORE_BACKUP, SURGE, UPGRADE
 
 REHEARSED = tuple(experiment.fault for experiment in (*REHEARSALS, SURGE_CONTROL))
 RATE_MAX, USERS = 40.0, 4

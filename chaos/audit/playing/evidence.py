@@ -20,14 +20,14 @@ from chaos.systems.aftermath import RECOVERED
 from chaos.systems.troubles import Cause, LoadFails, Trouble
 from loadgen.journey.visitor import writes_in
 from loadgen.workloads.journey import Written
-from reports.audit.result import Writes
-from reports.checkers.application_writes import NAME as JOURNEY
-from reports.checkers.evidence import History
-from reports.checkers.vanishing import is_past_caches
-from reports.harm.history import requests_by_route
-from reports.judge import Evidence, gather
-from reports.pressure import HostPressure
-from reports.rehearsals import wording_of
+from reports.judges.audit import Writes
+from reports.judges.checkers.application_writes import NAME as JOURNEY
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.vanishing import is_past_caches
+from reports.judges.harm.history import requests_by_route
+from reports.judges.judge import Evidence, gather
+from reports.judges.pressure import HostPressure
+from reports.judges.words.rehearsals import wording_of
 from reports.rundir import CheckResult, Event, Verdict
 from reports.rundir.history import JOURNEYS, QUERY, REQUEST, Operation
 

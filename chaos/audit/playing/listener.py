@@ -17,7 +17,7 @@ from chaos.audit.model.layout import Layout, Link
 from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.evidence import times_of_faults
 from loadgen.journey.verification import NotRestarted
-from reports.harm.baseline import Baselines
+from reports.judges.harm.baseline import Baselines
 from reports.rundir import Event
 
 WITHOUT_AFTERMATH = ("baseline", "restore", "upgrade", "surge-control")

@@ -55,8 +55,8 @@ from chaos.systems.system import ExternalSystem
 from chaos.systems.troubles import Cause
 from loadgen.journey.trial import Trial
 from loadgen.urls import routes_of
-from reports.harm.course import State
-from reports.rehearsals import RESTORE_BACKUP, UPGRADE
+from reports.judges.harm.course import State
+from reports.judges.words.rehearsals import RESTORE_BACKUP, UPGRADE
 from reports.rundir.clock import boot_s
 
 PROBES = 3

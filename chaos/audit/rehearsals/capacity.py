@@ -11,7 +11,7 @@ from chaos.audit.copy.container import each_container
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic
-from reports.harm.baseline import Tally, are_stray
+from reports.judges.harm.baseline import Tally, are_stray
 from reports.rundir.clock import boot_s
 
 USERS = (1, 2, 4, 8, 16, 32, 64)

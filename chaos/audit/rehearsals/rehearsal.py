@@ -28,8 +28,8 @@ from loadgen.journey.final_reads import Sightings
 from loadgen.journey.site import Failed
 from loadgen.journey.verification import write_some
 from loadgen.workloads.journey import Written
-from reports.checkers.application_writes import fates_in_words
-from reports.checkers.workloads.journey import LOST, NEVER_FINISHED
+from reports.judges.checkers.application_writes import fates_in_words
+from reports.judges.checkers.workloads.journey import LOST, NEVER_FINISHED
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_s
 

@@ -27,7 +27,7 @@ from chaos.audit.rehearsals.volumes import Files, Versions
 from chaos.playbook.rehearsals import BackupProcedure, Step
 from loadgen.journey.site import Failed
 from loadgen.workloads.journey import Written
-from reports.rehearsals import VOLUME, WARNINGS
+from reports.judges.words.rehearsals import VOLUME, WARNINGS
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_s
 

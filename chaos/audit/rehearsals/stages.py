@@ -16,7 +16,7 @@ from chaos.audit.load.watching import LoadWatch
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.effects import LIMITS
 from chaos.audit.restarts import troubles_of
-from reports.harm.baseline import Baselines, between, total_of
+from reports.judges.harm.baseline import Baselines, between, total_of
 
 LOOK_S = 1.0
 STAGE_MIN_S = 5.0

@@ -25,7 +25,7 @@ from chaos.audit.rehearsals.stages import StageEnd
 from chaos.audit.restarts import Restarts
 from loadgen.journey.verification import NotRestarted
 from loadgen.workloads.journey import Written
-from reports.rehearsals import STOP
+from reports.judges.words.rehearsals import STOP
 from reports.rundir import CheckResult
 
 RECONNECT = "upgrade:reconnect"

@@ -47,9 +47,9 @@ from chaos.commands.run import finish, play
 from chaos.engine.system import RunOptions
 from chaos.faults.fields import duration
 from chaos.playbook import find
-from reports.alerts.selector import selector_of
-from reports.audit import render
-from reports.audit.result import ALERT_WITHIN_S, KINDS, Audit, Untested
+from reports.judges.alerts.selector import selector_of
+from reports.judges.audit import ALERT_WITHIN_S, KINDS, Audit, Untested
+from reports.render.audit import render
 
 ALERT_WITHIN = format_duration(ALERT_WITHIN_S)
 LABEL = rf"({'|'.join(KINDS)}|untested):[^\s,;]+"

@@ -26,8 +26,8 @@ from chaos.audit.planning.series import Experiment, impossible, selected, series
 from chaos.commands.compose.options import Subject
 from chaos.commands.show import COLOURS
 from loadgen.urls import routes_of
-from reports.audit import notes, render
-from reports.audit.result import KINDS, Audit, Finding, ServiceInfo, Untested
+from reports.judges.audit import KINDS, Audit, Finding, ServiceInfo, Untested
+from reports.render.audit import notes, render
 
 ESTIMATED = "This is read from the Compose file. The audit goes by the ports, connections and files that it sees."
 UNMATCHED = "matches no experiment of this plan. Unless the running copy shows one, the audit will refuse it."

@@ -15,8 +15,8 @@ from blackstart._shared.command_line.terminal import console
 from blackstart._shared.web.client import ExchangeFailed, exchange
 from blackstart.errors import InputError
 from chaos.commands.which_run import LATEST, directory_of, game_day
-from reports.drill.marks import EARLY_HEADER, TOO_EARLY, enter
-from reports.drill.secrecy import is_drill
+from reports.judges.drill.marks import EARLY_HEADER, TOO_EARLY, enter
+from reports.judges.drill.secrecy import is_drill
 from reports.rundir import RunDir
 from reports.rundir.entries import OF_FACILITATOR, OF_PLAYERS, Mark
 

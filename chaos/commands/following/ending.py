@@ -15,8 +15,8 @@ from rich.text import Text
 
 from blackstart._shared.phrases import sentence
 from chaos.commands.show import COLOURS, show_result
-from reports import wording
-from reports.judge import Evidence, gather
+from reports.judges.judge import Evidence, gather
+from reports.judges.words import wording
 from reports.render.layout import Statement
 from reports.render.opening import facts_of, headline_of
 from reports.render.run import ReportedRun

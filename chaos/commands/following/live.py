@@ -24,7 +24,7 @@ from rich.text import Text
 from blackstart._shared.phrases import action_state
 from chaos.commands.progress import redraws
 from chaos.planning.prepare import Prepared
-from reports.drill.player_steps import step_of
+from reports.judges.drill.player_steps import step_of
 from reports.rundir.events import PHASES
 
 SILENT_S = 10.0

@@ -21,8 +21,8 @@ from canaries.notify.notifier import Notifier, Result
 from canaries.notify.outbox import STANDS_S
 from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.planning.prepare import Prepared
-from reports.alerts.selector import is_of_canaries
-from reports.drill import secrecy
+from reports.judges.alerts.selector import is_of_canaries
+from reports.judges.drill import secrecy
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""

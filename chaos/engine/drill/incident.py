@@ -12,10 +12,10 @@ from chaos.engine.drill.options import DrillOptions, Witness
 from chaos.engine.load_recovery import BASELINE_S, RecoveryWatch
 from chaos.engine.system import Clock, Load, RunRecords, Work
 from chaos.playbook.model import Playbook
-from reports.drill import marks
-from reports.harm.baseline import WHOLE_LOAD
-from reports.harm.course import State
-from reports.harm.recovery import Assessment
+from reports.judges.drill import marks
+from reports.judges.harm.baseline import WHOLE_LOAD
+from reports.judges.harm.course import State
+from reports.judges.harm.recovery import Assessment
 from reports.rundir.entries import Entry, read_entries
 
 POLL_S: Final = 0.5

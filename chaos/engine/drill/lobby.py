@@ -8,7 +8,7 @@ from typing import Final
 from blackstart._shared.phrases import span
 from blackstart.errors import Deviation
 from chaos.engine.system import Ask, Clock, is_refusal
-from reports.harm.baseline import SUFFERERS_MIN, WHOLE_LOAD, Requests
+from reports.judges.harm.baseline import SUFFERERS_MIN, WHOLE_LOAD, Requests
 
 PROMPT: Final = "Press Enter to begin, once the players have their page."
 WAIT_MAX_S: Final = 3600.0

@@ -9,9 +9,9 @@ from typing import Final, NamedTuple
 from chaos.engine.load_recovery import BASELINE_S, RecoveryWatch
 from chaos.engine.load_window import answered
 from chaos.engine.system import Clock, Line, Load
-from reports.harm.baseline import SUFFERERS_MIN
-from reports.harm.course import State
-from reports.harm.limits import LATEST_MAX_S, latest_requests
+from reports.judges.harm.baseline import SUFFERERS_MIN
+from reports.judges.harm.course import State
+from reports.judges.harm.limits import LATEST_MAX_S, latest_requests
 
 BASELINE_REQUESTS: Final = 100
 """Fewer may miss routes, or stray errors, which would then be taken for harm."""

@@ -12,7 +12,7 @@ from blackstart.fault import Fault, Harm, NoOptions, Spec
 from chaos.kubernetes.api import Json, path_of
 from chaos.kubernetes.machine import Pods
 from chaos.kubernetes.pods import Pod
-from reports.healing import ROLLOUT
+from reports.judges.healing import ROLLOUT
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 BEGIN_S = 30.0

@@ -23,7 +23,7 @@ from cluster.gameday.checks import restores
 from cluster.node.control.catalog import Catalog
 from cluster.node.rpc import RpcError
 from cluster.node.storage.backups.survey import SKEW_MS
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.restores import RestoredTable, RestoredTables
 

@@ -30,7 +30,7 @@ from loadgen.dynamodb.plan import OperationStream
 from loadgen.dynamodb.schema import table_body
 from loadgen.dynamodb.translate import teach
 from loadgen.profiles import Profile
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult
 from reports.rundir.history import Operation
 

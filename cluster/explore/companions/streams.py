@@ -9,7 +9,7 @@ from cluster.explore.companions.router_calls import RouterCalls
 from cluster.explore.database import TABLE, SimulatedDatabase
 from cluster.gameday.checks import stream
 from loadgen.dynamodb.streams.recording import Recording
-from reports.checkers.evidence import NOTHING_TO_CHECK, History
+from reports.judges.checkers.evidence import NOTHING_TO_CHECK, History
 from reports.rundir import CheckResult
 from reports.rundir.streams import StreamReadings
 

@@ -15,8 +15,8 @@ from typing import NamedTuple
 from blackstart._shared.phrases import counted, whole_percent
 from chaos.faults.fields import TABLE
 from cluster.gameday.reports.partitions import place_finder, places
-from reports.checkers.evidence import Check, History, conclude, describe, finding
-from reports.metrics import is_good, load_operations
+from reports.judges.checkers.evidence import Check, History, conclude, describe, finding
+from reports.judges.metrics import is_good, load_operations
 from reports.rundir import CheckResult, Event, Operation, Plan, RunDir, read_events, read_node_events
 from reports.rundir.history import THROTTLES, WRITES
 

@@ -14,7 +14,7 @@ from blackstart._shared.phrases import counted
 from blackstart.excuses import Excuse
 from cluster.gameday.checks.replicas_agree import missing_partitions, missing_replicas, planned_partitions
 from cluster.gameday.reports.keys import key_in_words
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.rundir import CheckResult, Finding, RunDir, Scrub, ScrubGroup
 
 NAME = "archive_agrees"

@@ -10,8 +10,8 @@ from statistics import fmean
 
 from blackstart._shared.phrases import every, listed
 from cluster.gameday.checks.dependencies import TOLD_WITHIN_S, WINDOW_S, lookups_by_window
-from reports.checkers.evidence import Check, History, conclude
-from reports.metrics import fault_records, is_good, load_operations
+from reports.judges.checkers.evidence import Check, History, conclude
+from reports.judges.metrics import fault_records, is_good, load_operations
 from reports.rundir import CheckResult, Finding, RunDir, read_events, read_node_events
 
 NAME = "caches"

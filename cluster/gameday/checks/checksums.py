@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Sequence
 
 from blackstart._shared.phrases import counted, every
-from reports.checkers.evidence import Check, History, conclude, describe, finding
-from reports.metrics import is_good, load_operations
+from reports.judges.checkers.evidence import Check, History, conclude, describe, finding
+from reports.judges.metrics import is_good, load_operations
 from reports.rundir import CheckResult, Event, Finding, Operation, RunDir, read_node_events
 from reports.rundir.history import READS, WRITES
 

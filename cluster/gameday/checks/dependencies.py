@@ -20,9 +20,9 @@ from msgspec.structs import replace
 from blackstart._shared.phrases import counted
 from blackstart.excuses import Excuse, Excused
 from cluster.gameday.checks.timeouts import timed_out_on_busy_host
-from reports.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding
-from reports.metrics import fault_records, is_good, load_operations
-from reports.pressure import TIMED_OUT, HostPressure
+from reports.judges.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding
+from reports.judges.metrics import fault_records, is_good, load_operations
+from reports.judges.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events, read_probes
 from reports.rundir.host import read_host_samples
 from reports.rundir.nodes import read_node_events

@@ -14,9 +14,9 @@ from blackstart.excuses import Excuse, Excused
 from cluster.core.paxos import causes
 from cluster.gameday.checks.timeouts import timed_out_on_busy_host
 from cluster.gameday.reports.deployments import Story, stories
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
-from reports.metrics import fault_records, load_operations
-from reports.pressure import TIMED_OUT, HostPressure
+from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.judges.metrics import fault_records, load_operations
+from reports.judges.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Plan, PlannedFault, RunDir, read_events, read_node_events
 from reports.rundir.host import read_host_samples
 

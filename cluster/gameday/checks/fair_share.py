@@ -11,8 +11,8 @@ from math import ceil
 
 from blackstart._shared.phrases import listed
 from cluster.core.keys import encode_hash
-from reports.checkers.evidence import Check, History, conclude, describe, finding
-from reports.metrics import is_good
+from reports.judges.checkers.evidence import Check, History, conclude, describe, finding
+from reports.judges.metrics import is_good
 from reports.rundir import CheckResult, RunDir
 from reports.rundir.history import CHANGES, THROTTLES
 

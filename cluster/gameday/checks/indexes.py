@@ -13,7 +13,7 @@ from typing import Any
 
 from blackstart._shared.phrases import counted
 from cluster.gameday.checks.replicas_agree import LOAD_TABLE
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump, read_events
 
 NAME = "indexes"

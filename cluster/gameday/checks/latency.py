@@ -19,9 +19,9 @@ from msgspec.structs import replace
 
 from blackstart._shared.phrases import latency
 from blackstart.excuses import Excuse
-from reports.checkers.evidence import Check, History, conclude
-from reports.metrics import Second, fault_records, load_operations, percentile, read_load_statistics, timeline
-from reports.pressure import HostPressure
+from reports.judges.checkers.evidence import Check, History, conclude
+from reports.judges.metrics import Second, fault_records, load_operations, percentile, read_load_statistics, timeline
+from reports.judges.pressure import HostPressure
 from reports.rundir import CheckResult, Finding, Operation, RunDir, read_events
 from reports.rundir.host import HostSample, read_host_samples
 

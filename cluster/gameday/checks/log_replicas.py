@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from blackstart._shared.phrases import seconds
 from cluster.gameday.reports.partitions import RunSpan, places, recorded_partitions
-from reports.checkers.evidence import Check, History, conclude
-from reports.metrics import fault_records, load_operations
+from reports.judges.checkers.evidence import Check, History, conclude
+from reports.judges.metrics import fault_records, load_operations
 from reports.rundir import CheckResult, Event, Finding, RunDir, read_events
 from reports.rundir.history import WRITES
 

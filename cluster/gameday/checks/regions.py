@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from blackstart._shared.phrases import counted, listed
 from blackstart.excuses import Excuse
 from cluster.gameday.checks.stream import unrecorded
-from reports.checkers.evidence import Check, History, conclude, describe, finding, item_text
+from reports.judges.checkers.evidence import Check, History, conclude, describe, finding, item_text
 from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.regions import RegionItems
 

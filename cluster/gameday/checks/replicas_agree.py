@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from blackstart._shared.phrases import counted, shortened
 from blackstart.excuses import Excuse
 from cluster.gameday.reports.keys import key_in_words
-from reports.checkers.evidence import FINDINGS_MAX, Check, History
+from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.rundir import (
     CheckResult,
     Finding,

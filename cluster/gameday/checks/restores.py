@@ -11,8 +11,16 @@ from collections import Counter
 from collections.abc import Iterator
 
 from blackstart._shared.phrases import counted
-from reports.checkers.evidence import Check, History, conclude, describe, faults_with_evidence, finding, item_text
-from reports.checkers.transactions import steps_of
+from reports.judges.checkers.evidence import (
+    Check,
+    History,
+    conclude,
+    describe,
+    faults_with_evidence,
+    finding,
+    item_text,
+)
+from reports.judges.checkers.transactions import steps_of
 from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.restores import RestoredTable, RestoredTables
 

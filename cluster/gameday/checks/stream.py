@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from blackstart._shared.phrases import counted, shortened
-from reports.checkers.evidence import Check, History, conclude, describe, finding, item_text
+from reports.judges.checkers.evidence import Check, History, conclude, describe, finding, item_text
 from reports.rundir import CheckResult, Finding, Operation, RunDir
 from reports.rundir.history import CHANGES
 from reports.rundir.streams import Delivery, Reading, StreamReadings

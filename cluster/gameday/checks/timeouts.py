@@ -5,7 +5,7 @@ from __future__ import annotations
 from http import HTTPStatus
 
 from cluster.node.router.dispatch import DEADLINE_S, REPLICA_TIMEOUT_S
-from reports.pressure import HostPressure
+from reports.judges.pressure import HostPressure
 from reports.rundir import Operation
 
 ROUNDING_S = 0.01

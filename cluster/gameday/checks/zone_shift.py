@@ -11,8 +11,8 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from blackstart._shared.phrases import named, seconds
-from reports.checkers.evidence import Check, History, conclude
-from reports.metrics import fault_records, load_operations
+from reports.judges.checkers.evidence import Check, History, conclude
+from reports.judges.metrics import fault_records, load_operations
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events
 
 NAME = "zone_shift"

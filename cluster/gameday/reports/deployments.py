@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from blackstart._shared.phrases import counted
-from reports.metrics import is_good, is_slow
+from reports.judges.metrics import is_good, is_slow
 from reports.rundir import Event, Operation
 from reports.rundir.history import WRITES
 

@@ -9,9 +9,9 @@ import msgspec
 
 from blackstart.system import Summary
 from cluster.gameday.reports import elections, failover, lessons, partitions, replacements, splits, throttling
+from reports.judges.system_report import Failover, Sections, SystemReport
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
 from reports.rundir.logs import LogLine
-from reports.system_report import Failover, Sections, SystemReport
 
 if TYPE_CHECKING:
     from reports.render.charts import Axis

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from cluster.core.paxos import causes
 from cluster.gameday.reports.elections import elections
+from reports.judges.system_report import Failover
 from reports.rundir import Election, Event, FaultRecord, Verdict
-from reports.system_report import Failover
 
 TOLD = ("suspects",)
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from reports.metrics import is_good
+from reports.judges.metrics import is_good
 from reports.rundir import Operation, Plan, Probe
 
 MONTH_S: Final = 30 * 86400

@@ -15,12 +15,12 @@ from cluster.gameday.reports.admission_chart import admission
 from cluster.gameday.reports.deployments import stories
 from cluster.gameday.reports.global_table import costs
 from cluster.gameday.reports.scrubbed import scrubbed
-from reports.checkers.corruption import Tally
+from reports.judges.checkers.corruption import Tally
+from reports.judges.system_report import Sections, SystemReport
 from reports.render import layout
 from reports.render.charts import Axis
 from reports.render.layout import Section
 from reports.rundir import Event, Verdict, read_probes
-from reports.system_report import Sections, SystemReport
 
 TEMPLATES = Path(__file__).with_name("templates")
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from blackstart._shared.phrases import span
 from cluster.runtime.shift import LEASE_S, PATIENCE_S, Shift
-from reports.harm.chance import probability_of
+from reports.judges.harm.chance import probability_of
 from reports.rundir import Probe
 
 STEP_S: Final = 5.0

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from reports.metrics import Second, percentile
+from reports.judges.metrics import Second, percentile
 
 BINS_MAX = 240
 OUTCOMES = ("good", "lost", "failed", "unknown", "skipped")

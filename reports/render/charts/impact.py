@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from reports.drill.account import Account
-from reports.drill.timeline import clock_of
-from reports.harm.baseline import Tally, total_of
+from reports.judges.drill.account import Account
+from reports.judges.drill.timeline import clock_of
+from reports.judges.harm.baseline import Tally, total_of
 from reports.render.layout import html
 
 WIDTH, HEIGHT = 760, 250

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from reports.judge import Evidence
+from reports.judges.judge import Evidence
+from reports.judges.words.wording import declared_zones
 from reports.render.picture.recent import CanarySecond, RecentProbes
 from reports.render.picture.state import HISTORY_S, MALFORMED, SystemState
 from reports.render.picture.zones import NodeChip, Picture, ZoneCard
 from reports.rundir import Event, Probe
-from reports.wording import declared_zones
 
 STEPS_MAX: Final = 1200
 """Of a longer run, not every second has a frame."""

@@ -12,12 +12,12 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from blackstart._shared.phrases import span
-from reports.metrics import percentile
+from reports.judges.metrics import percentile
+from reports.judges.words.wording import declared_zones
 from reports.render.picture.recent import RecentProbes
 from reports.render.picture.shares import milliseconds, shown, tone_of
 from reports.render.picture.state import DARK, ROT, AlarmState, SystemState
 from reports.rundir import NodeInfo
-from reports.wording import declared_zones
 
 FAULTS_SAID_MAX: Final = 2
 NO_RACK: Final = "no rack"

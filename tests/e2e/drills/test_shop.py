@@ -14,7 +14,7 @@ from chaos.machines.docker import engine
 from chaos.machines.docker.containers import networks_of
 from chaos.planning.series import unroll
 from chaos.playbook import load
-from reports.metrics import SLOW_S
+from reports.judges.metrics import SLOW_S
 from tests.e2e.drills.players import Player, assert_nothing_was_given_away, assert_times_match, customer
 from tests.helpers.blackstart import wait_until
 from tests.helpers.places import ROOT

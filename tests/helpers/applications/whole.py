@@ -24,7 +24,7 @@ from chaos.audit.playing.environment import CopyEnvironment
 from chaos.audit.playing.runner import Runner
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunOptions
-from reports.audit.result import Audit
+from reports.judges.audit import Audit
 from tests.helpers.applications.deployment import PORT
 from tests.helpers.applications.programs import Shop, page_paths
 from tests.helpers.applications.queues import QUEUEING

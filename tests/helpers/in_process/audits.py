@@ -17,8 +17,8 @@ from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.cloning import Origin
 from chaos.engine.stop import StopRequest
 from chaos.systems.troubles import Cause, Trouble
-from reports.audit.result import Audit
-from reports.harm.baseline import Request
+from reports.judges.audit import Audit
+from reports.judges.harm.baseline import Request
 
 
 def baseline_of(*routes, took_s=0.01):

@@ -9,8 +9,8 @@ from loadgen.journey.client import terms_of
 from loadgen.journey.read_back import ReadBack
 from loadgen.journey.visitor import writes_in
 from loadgen.recorder import Orders, encoded
-from reports.checkers import application_writes as checker
-from reports.checkers.evidence import History
+from reports.judges.checkers import application_writes as checker
+from reports.judges.checkers.evidence import History
 from tests.helpers.blackstart import wait_until
 from tests.helpers.servers.shop import PASSWORD
 

@@ -1,6 +1,6 @@
 """The verdict on a game day's results, without a run directory."""
 
-from reports.run_claims import decided
+from reports.judges.run_claims import decided
 from reports.rundir import Verdict
 
 RANK = {"failed": 0, "invalid": 1, "aborted": 1, "interrupted": 1, "passed": 2}

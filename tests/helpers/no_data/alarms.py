@@ -26,8 +26,8 @@ from canaries.sources.settings import KINDS, SecondSource
 from chaos.playbook.model import AlarmPromise, Expect
 from chaos.playbook.probes import AlarmName
 from cluster.monitoring.ailments import Ailments, rules_of
-from reports.alerts import expectations as alert_expectations
-from reports.canaries import alarm_records, grade
+from reports.judges.alerts import expectations as alert_expectations
+from reports.judges.canaries import alarm_records, grade
 from reports.rundir import FaultRecord
 from tests.helpers.alarms.evidence import FAULT_S, HEAL_S, canary_evidence
 from tests.helpers.alarms.rig import ONE, CanaryRig, canary_rig

@@ -5,9 +5,9 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-from reports.checkers.evidence import Check, History
-from reports.checkers.registry import checks, run_checks
-from reports.judge import gather
+from reports.judges.checkers.evidence import Check, History
+from reports.judges.checkers.registry import checks, run_checks
+from reports.judges.judge import gather
 from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
 from reports.rundir.records import Promises
 from tests.helpers.places import DOCS
@@ -37,7 +37,7 @@ def requiring_everything(name: str, tmp_path: Path) -> RunDir:
 
 
 def result_of(name: str, run: RunDir, history: History | None = None) -> str:
-    with mock.patch("reports.checkers.registry.installed", PLUG_INS.copy):
+    with mock.patch("reports.judges.checkers.registry.installed", PLUG_INS.copy):
         found = run_checks(run, gather(run).history if history is None else history, [name])[0]
     assert found.name == name
     assert found.why
@@ -67,7 +67,9 @@ def unanswered(name: str, tmp_path: Path) -> str:
 
 
 def crash(name: str, tmp_path: Path) -> str:
-    with mock.patch("reports.checkers.registry.checks", {name: Check(mock.Mock(side_effect=MemoryError), "")}.copy):
+    with mock.patch(
+        "reports.judges.checkers.registry.checks", {name: Check(mock.Mock(side_effect=MemoryError), "")}.copy
+    ):
         return empty(name, tmp_path)
 
 

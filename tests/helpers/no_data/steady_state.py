@@ -12,9 +12,9 @@ from chaos.engine.probes.outside import OutsideProbes
 from chaos.playbook.model import DataPromise, Expect, RecoveryPromises
 from chaos.playbook.probes import ProbeQuery, Query, SteadyStateProbe
 from cluster.gameday.reports import throttling
-from reports import healing
-from reports.drill import expectations as drill
-from reports.expectations import Measurements, grade
+from reports.judges import healing
+from reports.judges.drill import expectations as drill
+from reports.judges.expectations import Measurements, grade
 from reports.rundir import CheckResult, FaultRecord, Plan, Recovery
 from reports.rundir.verdict import Healing, Incident
 from tests.helpers.in_process.monitoring import Monitored, second

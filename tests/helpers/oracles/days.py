@@ -12,8 +12,8 @@ from functools import lru_cache
 from random import Random
 
 from blackstart.history import NEVER_NS
-from reports.checkers.evidence import History
-from reports.checkers.workloads.strength import STRICT
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.workloads.strength import STRICT
 from reports.rundir import Plan, RunDir
 from reports.rundir.history import CONDITION_FAILED, UNTOLD, HistoryWriter, Operation
 from reports.rundir.records import PlannedFault, Promises

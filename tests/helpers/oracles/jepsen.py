@@ -8,8 +8,8 @@ from functools import partial
 from itertools import count
 from random import Random
 
-from reports.histories.calls import pair_events
-from reports.histories.files import frozen
+from reports.judges.histories.calls import pair_events
+from reports.judges.histories.files import frozen
 from tests.helpers.oracles.histories import spans
 
 MISMATCH = object()

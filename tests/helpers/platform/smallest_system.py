@@ -21,7 +21,7 @@ from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.simulated.clock import HostClock, VirtualTime
 from cluster.sim.simulation import Simulation
-from reports.checkers.registry import checks
+from reports.judges.checkers.registry import checks
 from reports.rundir import HistoryWriter, RunDir
 
 PLAYBOOK = """

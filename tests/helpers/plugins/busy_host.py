@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from blackstart.excuses import Excuse
-from reports.wording import BUSY_HOST
+from reports.judges.words.wording import BUSY_HOST
 
 RESULTS = ("verdict.json", "audit.json", "search.json")
 NEED_PROCESSORS = ("load:", "steady-state")

@@ -34,7 +34,7 @@ def example(tmp_path, monkeypatch):
         ("chaos.machines.registry", "acme.machine:Processes"),
         ("chaos.systems.resolve", "acme.system:StoreSystem"),
         ("chaos.planning.prepare", "acme.checker:Prompt"),
-        ("reports.checkers.registry", "acme.checker:Prompt"),
+        ("reports.judges.checkers.registry", "acme.checker:Prompt"),
     ):
         found = pkgutil.resolve_name(name)
         monkeypatch.setattr(f"{module}.installed", {found.name: found}.copy)

@@ -13,8 +13,8 @@ import pytest
 
 from chaos import cli
 from cluster.gameday.simulated.clock import START_BOOT_S
-from reports.checkers.evidence import History
-from reports.metrics import is_good
+from reports.judges.checkers.evidence import History
+from reports.judges.metrics import is_good
 from reports.rundir import read_probes
 from tests.helpers.places import PLAYBOOKS
 

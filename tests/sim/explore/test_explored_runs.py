@@ -13,7 +13,7 @@ from chaos.engine.records import resolved_playbook
 from cluster.explore.language.file import to_yaml
 from cluster.explore.scenario import LEADER, Action, Scenario
 from cluster.gameday.planning.prepare import prepare
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.rundir import RunDir
 
 BLINK = Action("power-off", 2.0, 0.1, [LEADER], {"others-cut-for": 4.0})

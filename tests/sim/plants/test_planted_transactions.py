@@ -12,7 +12,7 @@ from chaos.engine.system import RunOptions
 from cluster.gameday.planning.prepare import prepare
 from cluster.gameday.plants import Plant, catalogue
 from cluster.gameday.simulated.day import SimulatedDay
-from reports.checkers import transactions
+from reports.judges.checkers import transactions
 from reports.rundir import Verdict
 
 PLANTS = [plant for plant in catalogue() if plant.caught_by == transactions.NAME]

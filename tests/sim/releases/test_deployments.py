@@ -18,7 +18,7 @@ from cluster.gameday.plants import DIRECTORY
 from cluster.gameday.reports.deployments import Story, stories
 from cluster.gameday.simulated.day import SimulatedDay
 from cluster.sim.releases.pins import RELEASES
-from reports.judge import gather
+from reports.judges.judge import gather
 from reports.rundir import Verdict
 
 pytestmark = pytest.mark.long

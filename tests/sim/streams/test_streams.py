@@ -16,7 +16,7 @@ from cluster.sim.client import ErrorAnswer, SimClient
 from cluster.sim.deploy import ARCHIVE, peers
 from loadgen.dynamodb.streams.consumer import TARGET, CallRefused, Consumer
 from loadgen.dynamodb.streams.recording import Recording
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult
 from tests.helpers.database import Install, SimDatabase
 from tests.helpers.plants import plant

@@ -11,7 +11,7 @@ from chaos.audit.model.layout import Layout, Service, Store, Traffic, Volume
 from chaos.audit.planning.exploring import target_file_for
 from chaos.audit.planning.gaps import of_volume
 from chaos.audit.planning.series import RECREATE
-from reports.audit.result import Control
+from reports.judges.audit import Control
 from tests.helpers.in_process.audits import CRASH, ERROR, audited, seen
 
 POSTGRES = Service(store=Store("postgres", False, "/pg", {}))

@@ -20,8 +20,8 @@ from chaos.audit.planning.series import RECREATE, Experiment, selected, series
 from chaos.audit.playing.runner import Runner
 from chaos.machines.agent.targetops.volumes import written_files
 from chaos.systems import file
-from reports.audit.render import publish
-from reports.audit.result import Writes
+from reports.judges.audit import Writes
+from reports.render.audit.render import publish
 from reports.rundir import CheckResult
 from tests.helpers.in_process.audits import CUT_POWER, ERROR, LAYOUT, audit_of, audited, container, sandbox_with, seen
 

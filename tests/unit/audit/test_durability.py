@@ -10,7 +10,7 @@ from chaos.audit.data import durability
 from chaos.audit.model.layout import Service, Store
 from loadgen.clients.base import Volatile
 from loadgen.clients.rabbitmq import RabbitMQ
-from reports.audit.result import Writes
+from reports.judges.audit import Writes
 from tests.helpers.in_process.audits import CRASH, CUT_POWER, ERROR, LAYOUT, audited, seen
 
 UNLOGGED = Volatile("unlogged tables", ["shop.orders"], "log them")

@@ -17,11 +17,11 @@ from chaos.audit.planning.effects import can_hang, may_repeat_work
 from chaos.audit.planning.series import Experiment
 from chaos.systems import file
 from loadgen.clients.base import Login
-from reports.audit.notes import notes
-from reports.audit.render import publish
-from reports.audit.result import Writes
-from reports.checkers.workloads.journey import FATES
-from reports.harm.baseline import Request
+from reports.judges.audit import Writes
+from reports.judges.checkers.workloads.journey import FATES
+from reports.judges.harm.baseline import Request
+from reports.render.audit.notes import notes
+from reports.render.audit.render import publish
 from reports.rundir import CheckResult
 from tests.helpers.in_process.audits import (
     BUSY,

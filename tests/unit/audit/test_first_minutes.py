@@ -21,7 +21,7 @@ from chaos.audit.planning.series import Experiment
 from chaos.systems.journeys import JourneyLoad
 from loadgen.journey.transport import SOCKETS
 from loadgen.recorder import Orders
-from reports.audit.result import Audit
+from reports.judges.audit import Audit
 from tests.helpers.in_process.audits import CRASH, HANG, LAYOUT, audit_of_series, audited, container, sandbox_with, seen
 from tests.helpers.servers.certificates import certificate
 from tests.helpers.servers.load import scripted

@@ -17,8 +17,8 @@ from chaos.systems.troubles import Cause, Trouble
 from loadgen.clients.base import Persistence
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
-from reports.checkers.evidence import History
-from reports.checkers.workloads.journey import FATES
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
 from tests.helpers.in_process.audits import (

@@ -21,7 +21,7 @@ from chaos.audit.rehearsals.upgrade import changed_services
 from chaos.commands.show import options_text
 from chaos.systems.surges import curve_of
 from loadgen.recorder import Orders
-from reports.harm.baseline import Request
+from reports.judges.harm.baseline import Request
 from tests.helpers.in_process.audits import BUSY, LAYOUT, sandbox_with
 
 STEPS = 'backup: {service: db, run: "dump $DB > /backup/${DB}"}\nrestore: [{service: db, run: load, running: [web]}]'

@@ -9,7 +9,7 @@ import pytest
 
 from blackstart.history import NEVER_NS
 from cluster.gameday.checks import restores
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir.history import Operation
 from reports.rundir.restores import RestoredTable, RestoredTables
 

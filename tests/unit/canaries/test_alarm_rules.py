@@ -24,7 +24,7 @@ from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, KIND, load, parse
 from canaries.rules.trial import tried
 from chaos.playbook import json_schema
-from reports.checkers import alarms as checker
+from reports.judges.checkers import alarms as checker
 from reports.rundir import Probe
 from tests.helpers.places import DOCS
 

@@ -10,7 +10,7 @@ import pytest
 from canaries.alarms.availability import Sample, Window, Windows
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.evaluation import REGIONAL, Alarm, AlarmChange, Rule, rules_for
-from reports import canaries as grading
+from reports.judges import canaries as grading
 from reports.rundir import Event, FaultRecord, Probe
 
 ZONES = ("a", "b", "c")

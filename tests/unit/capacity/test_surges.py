@@ -19,7 +19,7 @@ from loadgen.arrivals import arrival_times
 from loadgen.dynamodb.plan import OperationStream
 from loadgen.dynamodb.surges import Mix, Surge, doubling, shape_of
 from loadgen.profiles import profile_named
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from tests.helpers.report_synth import operation
 
 SALE = Surge("sale", "other", "puts", "zipfian", 200, 5, 15, 4, (0.25, 0.5))

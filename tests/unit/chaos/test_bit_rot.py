@@ -31,7 +31,7 @@ from cluster.store.memory import MemoryDisk
 from cluster.store.pool import Pool
 from cluster.store.recovery import segment_name
 from cluster.store.wal import Wal
-from reports.checkers import corruption
+from reports.judges.checkers import corruption
 from reports.rundir import read_ledger
 from tests.helpers.platform.machines import paper_node
 

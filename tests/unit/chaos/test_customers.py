@@ -14,8 +14,8 @@ from chaos.playbook.load import PLAYBOOKS
 from chaos.playbook.model import CanarySpec
 from cluster.gameday.planning.prepare import prepare
 from loadgen.stats import LoadSecond
-from reports.canaries import alarm_records, grade
-from reports.customers import OF_ALL_TABLES, SILENT
+from reports.judges.canaries import alarm_records, grade
+from reports.judges.customers import OF_ALL_TABLES, SILENT
 from reports.rundir import Event
 from tests.helpers.alarms.evidence import LoadEvidence, load_evidence
 

@@ -507,7 +507,7 @@ def test_a_scrub_that_is_stopped_begins_no_further_groups() -> None:
 def test_the_shipped_catalogue_is_true() -> None:
     from chaos.playbook import load
     from cluster.gameday.plants import DIRECTORY
-    from reports.checkers.registry import checks
+    from reports.judges.checkers.registry import checks
     from tests.helpers.places import PLAYBOOKS
 
     shop = (PLAYBOOKS / "locustfiles/shop.py").read_text()

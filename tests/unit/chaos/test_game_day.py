@@ -15,7 +15,7 @@ from chaos.engine.stop import Stopped, StopRequest
 from chaos.engine.system import Work
 from cluster.sim.simulation import NodeBug
 from cluster.sim.world import SimWorld
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.rundir import is_played
 from tests.helpers.platform.smallest_system import PLAYBOOK, Eye, Store, game_day
 

@@ -3,8 +3,8 @@
 from types import SimpleNamespace
 
 from chaos.engine.load_recovery import RecoveryWatch, requests_in
-from reports.harm.baseline import WHOLE_LOAD, Baseline, Tally
-from reports.harm.course import State
+from reports.judges.harm.baseline import WHOLE_LOAD, Baseline, Tally
+from reports.judges.harm.course import State
 from tests.helpers.in_process.monitoring import second
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from chaos.engine.load_window import LoadWindow
-from reports.expectations import Measurements, grade
+from reports.judges.expectations import Measurements, grade
 from reports.rundir import Plan
 from tests.helpers.in_process.monitoring import Monitored, second
 

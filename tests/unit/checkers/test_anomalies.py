@@ -5,12 +5,12 @@ from random import Random
 import pytest
 
 from blackstart.history import Level, Model
-from reports.checkers.isolation import versions
-from reports.checkers.isolation.graph import PROCESS, RT, Graph, cycles
-from reports.checkers.workloads.transactional import MODELS, Isolation
-from reports.checkers.workloads.verdict import recognise_and_judge
-from reports.histories import edn
-from reports.histories.calls import pair_events
+from reports.judges.checkers.isolation import versions
+from reports.judges.checkers.isolation.graph import PROCESS, RT, Graph, cycles
+from reports.judges.checkers.workloads.transactional import MODELS, Isolation
+from reports.judges.checkers.workloads.verdict import recognise_and_judge
+from reports.judges.histories import edn
+from reports.judges.histories.calls import pair_events
 
 
 def judged(model, *operations):

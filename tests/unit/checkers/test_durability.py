@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from reports.checkers import durability
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability
+from reports.judges.checkers.evidence import History
 from reports.rundir import Operation, Problem
 from reports.rundir.history import UNTOLD
 from tests.helpers.report_synth import Mix, operation, simulate

@@ -2,8 +2,8 @@
 
 import pytest
 
-from reports.checkers import eventual_reads
-from reports.checkers.evidence import History
+from reports.judges.checkers import eventual_reads
+from reports.judges.checkers.evidence import History
 from tests.helpers.report_synth import operation
 
 WRITE = operation("put", 1, 10, 20, value="x")

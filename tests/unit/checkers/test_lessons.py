@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.gameday.checks import admission, caches, checksums, latency, log_replicas, zone_shift
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult, Operation, RunDir
 from tests.helpers.report_synth import operation
 

@@ -7,8 +7,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from blackstart.history import NEVER_NS
-from reports.checkers import linearizability
-from reports.checkers.evidence import History
+from reports.judges.checkers import linearizability
+from reports.judges.checkers.evidence import History
 from reports.rundir import CONDITION_FAILED, Operation
 from reports.rundir.history import UNTOLD
 from tests.helpers.report_synth import Mix, operation, simulate

@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 from blackstart.history import Model
-from reports.checkers.workloads.registry import BUILT_IN, JOURNEY
-from reports.checkers.workloads.verdict import judge
+from reports.judges.checkers.workloads.registry import BUILT_IN, JOURNEY
+from reports.judges.checkers.workloads.verdict import judge
 from tests.helpers.oracles.jepsen import random_history
 from tests.helpers.oracles.models import ORACLES, STALENESS_NS
 

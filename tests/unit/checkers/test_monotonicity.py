@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
-from reports.checkers import durability
-from reports.checkers.evidence import History
-from reports.checkers.promises import consistency, window
+from reports.judges.checkers import durability
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.promises import consistency, window
 from tests.helpers.oracles.days import WORKLOADS, Day, history_of, plan, random_day, record, worse_days
 
 SEEDS = [pytest.param(range(12), id="few"), pytest.param(range(12, 150), id="many", marks=pytest.mark.slow)]

@@ -6,8 +6,8 @@ from random import Random
 
 import pytest
 
-from reports.checkers import durability, linearizability, transactions
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, linearizability, transactions
+from reports.judges.checkers.evidence import History
 from tests.helpers.oracles.definitions import durable, linearizable, strictly_serializable
 from tests.helpers.oracles.histories import list_history, register_history
 

@@ -6,8 +6,8 @@ import json
 from typing import Any
 
 from blackstart.history import NEVER_NS
-from reports.checkers import transactions
-from reports.checkers.evidence import History
+from reports.judges.checkers import transactions
+from reports.judges.checkers.evidence import History
 from reports.rundir.history import Operation
 
 Steps = list[list[Any]]

@@ -2,10 +2,10 @@
 
 import pytest
 
-from reports.checkers import transactions
-from reports.checkers.evidence import History
-from reports.checkers.isolation import search
-from reports.checkers.isolation.graph import Graph, cycles
+from reports.judges.checkers import transactions
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.isolation import search
+from reports.judges.checkers.isolation.graph import Graph, cycles
 from reports.rundir import Operation
 from tests.helpers.oracles.histories import transaction
 

@@ -9,9 +9,9 @@ import pytest
 
 from blackstart.history import Model
 from chaos import cli
-from reports.checkers.evidence import History
-from reports.checkers.workloads.runs import judge_run
-from reports.histories import edn, files
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.workloads.runs import judge_run
+from reports.judges.histories import edn, files
 from tests.helpers.oracles.definitions import linearizable, strictly_serializable
 from tests.helpers.oracles.histories import list_history, register_history
 from tests.helpers.places import DOCS

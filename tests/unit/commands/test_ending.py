@@ -7,7 +7,7 @@ from rich.console import Console
 
 from chaos.commands.following.ending import show_ending
 from reports.conclude import conclude
-from reports.judge import gather
+from reports.judges.judge import gather
 from reports.render.opening import opening
 from reports.render.run import ReportedRun
 from tests.helpers.report_runs import Shape, make_run

@@ -10,7 +10,7 @@ from chaos import cli
 from chaos.engine.view import View
 from chaos.playbook.load import find
 from cluster.gameday import ad_hoc
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from tests.helpers.report_runs import Shape, make_run
 
 

@@ -8,11 +8,11 @@ import pytest
 from blackstart.errors import Deviation
 from chaos.cli import run as blackstart
 from chaos.engine.drill.lobby import await_facilitator, failing_routes
-from reports.drill.expectations import grade
-from reports.drill.player_steps import PlayerStep
-from reports.drill.repair import has_ended_by_itself
-from reports.harm.baseline import Request
-from reports.judge import gather, judge
+from reports.judges.drill.expectations import grade
+from reports.judges.drill.player_steps import PlayerStep
+from reports.judges.drill.repair import has_ended_by_itself
+from reports.judges.harm.baseline import Request
+from reports.judges.judge import gather, judge
 from reports.rundir import CheckResult, read_events
 from reports.rundir.entries import read_entries
 from reports.rundir.verdict import Incident

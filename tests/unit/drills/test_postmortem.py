@@ -13,12 +13,12 @@ from chaos.cli import run as blackstart
 from chaos.drills.draw import items_left_open
 from loadgen.journey.visitor import ValueLog
 from loadgen.workloads.journey import Terms
-from reports.checkers import application_writes
-from reports.checkers.evidence import History
-from reports.checkers.promises.strikes import Strike
-from reports.drill.account import Account
-from reports.drill.player_steps import PlayerStep
-from reports.drill.repair import repairs_among, suspects_among
+from reports.judges.checkers import application_writes
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.promises.strikes import Strike
+from reports.judges.drill.account import Account
+from reports.judges.drill.player_steps import PlayerStep
+from reports.judges.drill.repair import repairs_among, suspects_among
 from reports.render.picture.frames import frames
 from reports.render.postmortem import postmortem
 from reports.render.run import stored_run

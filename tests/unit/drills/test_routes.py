@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from reports.drill.secrecy import public_event
+from reports.judges.drill.secrecy import public_event
 from reports.rundir import read_events
 from tests.helpers.platform.drills import FAILS, FINE, INJECTED_S, outage, play
 

@@ -6,8 +6,8 @@ import pytest
 
 from chaos.cli import run as blackstart
 from reports.conclude import unrepeatable
-from reports.judge import gather, judge
-from reports.regressions import compare
+from reports.judges.comparing.regressions import compare
+from reports.judges.judge import gather, judge
 from tests.helpers.platform.drills import FAILS, FINE, HANGS, INJECTED_S, SLOW, outage, play
 
 MARKS = [(8, "acknowledged", ""), (12, "cause-found", "the cache"), (21, "cause-found", "the power")]

@@ -16,7 +16,7 @@ from canaries.history.incidents import read_alarms
 from canaries.history.series import Series, read_days
 from canaries.notify.bodies import as_alerts, as_json
 from canaries.notify.delivery import _events_of
-from reports.checkers import alarms as checker
+from reports.judges.checkers import alarms as checker
 from reports.rundir import RunDir, read_events, read_probes
 from tests.helpers.alarms.monitor import Monitor, serve
 from tests.helpers.alarms.station import RECEIVERS

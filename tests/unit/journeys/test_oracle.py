@@ -8,10 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from blackstart.history import NEVER_NS, Call, Undecided
-from reports.checkers import application_writes as run_check
-from reports.checkers.evidence import History
-from reports.checkers.promises.strikes import Strike
-from reports.checkers.workloads.journey import check
+from reports.judges.checkers import application_writes as run_check
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.promises.strikes import Strike
+from reports.judges.checkers.workloads.journey import check
 from reports.rundir.records import Cache
 from tests.helpers.oracles.journeys import history_of
 

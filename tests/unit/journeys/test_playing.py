@@ -12,8 +12,8 @@ from chaos import cli
 from loadgen.journey.answers import Answer
 from loadgen.journey.site import Failed
 from loadgen.journey.visitor import ValueLog, writes_in
-from reports.checkers.workloads.runs import judge_run
-from reports.metrics import load_operations
+from reports.judges.checkers.workloads.runs import judge_run
+from reports.judges.metrics import load_operations
 from tests.helpers.servers.shop import API, FORMS, PASSWORD
 
 LATEST = API.partition("read:")[0] + "read: {get: /api/latest}"

@@ -10,8 +10,8 @@ from loadgen.journey.site import Failed
 from loadgen.journey.trial import Trial
 from loadgen.journey.verification import Verification, sightings_in
 from loadgen.journey.visitor import ValueLog
-from reports.checkers import application_writes as checker
-from reports.checkers.evidence import History
+from reports.judges.checkers import application_writes as checker
+from reports.judges.checkers.evidence import History
 from reports.rundir.history import SWEEP, SWEEP_PAST_CACHES, UNANSWERED
 from tests.helpers.in_process.uploads import JOURNEY
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from reports.checkers.promises.strikes import Strike
-from reports.rehearsals import RESTORE_BACKUP
+from reports.judges.checkers.promises.strikes import Strike
+from reports.judges.words.rehearsals import RESTORE_BACKUP
 from reports.rundir.clock import boot_ns
 from tests.helpers.servers.shop import API
 

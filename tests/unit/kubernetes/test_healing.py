@@ -16,7 +16,7 @@ from chaos.kubernetes.witness import PodWitness
 from chaos.machines.registry import connect
 from chaos.nemesis import orchestrator_ends
 from chaos.nemesis.orchestrator_ends import OrchestratorEnds
-from reports import healing
+from reports.judges import healing
 from reports.rundir import FaultRecord
 from reports.rundir.verdict import Healing, PodEvent
 

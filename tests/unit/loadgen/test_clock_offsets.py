@@ -11,8 +11,8 @@ import pytest
 from blackstart.history import NEVER_NS
 from chaos.machines.agent.clock_offset import Measurement, measure
 from loadgen.fleet import Credentials, LoadFleet, Zone, on_this_host
-from reports.checkers import durability, linearizability
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, linearizability
+from reports.judges.checkers.evidence import History
 from reports.rundir import clock
 from reports.rundir.clock import Offset
 from reports.rundir.history import HistoryWriter

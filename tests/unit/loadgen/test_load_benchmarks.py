@@ -21,8 +21,8 @@ from benchmarks.cpu import CALLS, CLIENT, IDLE, CpuMeter, resident_mb
 from benchmarks.hollow import LEADERS, Hollow
 from benchmarks.show import show
 from benchmarks.subjects.goals import Load, Turn, compared
-from reports.checkers import linearizability
-from reports.checkers.evidence import History
+from reports.judges.checkers import linearizability
+from reports.judges.checkers.evidence import History
 from tests.helpers.places import ROOT
 from tests.helpers.servers.load import scripted, standin
 from tests.helpers.servers.ports import reserved_port

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from loadgen.fleet import Credentials, FleetFailed, LoadFleet, Zone, on_this_host
-from reports.metrics import read_load_statistics
+from reports.judges.metrics import read_load_statistics
 from reports.rundir.history import read_history
 from tests.helpers.servers.load import standin
 from tests.helpers.servers.ports import reserved_port

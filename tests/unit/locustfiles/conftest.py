@@ -12,7 +12,7 @@ from chaos.systems.locust_control import LocustControl, Process
 from loadgen.fleet import as_process
 from loadgen.locustfile.messages import COMMAND
 from loadgen.recorder import ORDERS_VARIABLE, Orders, encoded
-from reports.metrics import load_operations
+from reports.judges.metrics import load_operations
 from reports.rundir import RunDir, read_history
 from tests.helpers.blackstart import wait_until
 

@@ -6,8 +6,8 @@ import pytest
 
 from chaos.systems.file import OwnLoad
 from chaos.systems.locustfile import declares_writes
-from reports.checkers.application_writes import check, why_unproven
-from reports.checkers.evidence import History
+from reports.judges.checkers.application_writes import check, why_unproven
+from reports.judges.checkers.evidence import History
 from tests.helpers.servers.shop import PASSWORD, Shop
 
 pytestmark = pytest.mark.long

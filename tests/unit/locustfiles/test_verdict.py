@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from reports.conclude import conclude, stored_verdict, unrepeatable
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.rundir import CheckResult
 from reports.rundir.locust import Assertion, LocustResults
 from tests.helpers.report_runs import Shape, make_run

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from reports.checkers.leftovers import check
+from reports.judges.checkers.leftovers import check
 from reports.rundir import Leftovers
 
 GOOD = {"mounts": ["/bs1/a ext4", "/bs1/b ext4"], "nft": ["table ip filter: iifname bs1 accept"], "processes": []}

@@ -5,13 +5,13 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from reports.expectations import Measurements, grade
-from reports.figures import FIGURES_BY_KEY
-from reports.judge import gather, judge
-from reports.regressions import compare
+from reports.judges.comparing.figures import FIGURES_BY_KEY
+from reports.judges.comparing.regressions import compare
+from reports.judges.expectations import Measurements, grade
+from reports.judges.judge import gather, judge
+from reports.judges.run_claims import decided
 from reports.render.headline import headline
 from reports.render.page import render
-from reports.run_claims import decided
 from reports.rundir import CheckResult, Plan, Verdict
 from tests.helpers.report_runs import FAULT, Shape, make_run
 

@@ -9,7 +9,7 @@ from cluster.core.keys import KeyAttribute, KeySchema, encode_key
 from cluster.gameday.checks import archive_agrees, replicas_agree
 from cluster.gameday.reports.keys import key_in_words
 from cluster.gameday.reports.scrubbed import scrubbed
-from reports import wording
+from reports.judges.words import wording
 from reports.rundir import NodeInfo, RunDir, Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
 
 

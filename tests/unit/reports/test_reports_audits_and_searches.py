@@ -8,8 +8,8 @@ import pytest
 from chaos.cli import run as blackstart
 from chaos.search.record import Record
 from chaos.search.result import Coverage, Violation
-from reports.audit.render import publish
 from reports.conclude import conclude
+from reports.render.audit.render import publish
 from tests.helpers.in_process.audits import HANG, PAUSE, audited, seen
 from tests.helpers.report_runs import Shape, make_run
 

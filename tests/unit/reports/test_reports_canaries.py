@@ -8,14 +8,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from reports.alarm_cause import by_moment
-from reports.canaries import alarm_records, grade, strip, summarise
 from reports.conclude import conclude
-from reports.judge import gather, judge
+from reports.judges.alarm_cause import by_moment
+from reports.judges.canaries import alarm_records, grade, strip, summarise
+from reports.judges.judge import gather, judge
+from reports.judges.words.wording import alarms, details
 from reports.render.charts import Axis, Bin, LabelledSpan, timeline
 from reports.render.page import render
 from reports.rundir import AlarmRecord, Event, FaultRecord, Probe, RunDir
-from reports.wording import alarms, details
 from tests.helpers.report_runs import Shape, make_run
 
 

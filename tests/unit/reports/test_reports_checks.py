@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cluster.gameday.checks import replicas_agree
-from reports.checkers import eventual_reads, leftovers
-from reports.checkers.evidence import FINDINGS_MAX, History
-from reports.checkers.registry import check_safely, checks, run_checks
+from reports.judges.checkers import eventual_reads, leftovers
+from reports.judges.checkers.evidence import FINDINGS_MAX, History
+from reports.judges.checkers.registry import check_safely, checks, run_checks
 from reports.rundir import CheckResult, Leftovers, Operation, RunDir, Scrub, ScrubGroup, ScrubReplica
 from tests.helpers.report_runs import Shape, make_run
 from tests.helpers.report_synth import Mix, operation, simulate

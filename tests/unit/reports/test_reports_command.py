@@ -11,8 +11,8 @@ from typing import NamedTuple
 import pytest
 
 from chaos.cli import run
-from reports.checkers.registry import checks
 from reports.conclude import conclude
+from reports.judges.checkers.registry import checks
 from reports.rundir import CheckResult, Plan, RunDir, played
 from tests.helpers.report_runs import Shape, make_run
 

@@ -9,12 +9,12 @@ from markupsafe import Markup
 from msgspec.structs import replace
 
 from chaos import cli
-from reports.checkers.registry import checks
 from reports.conclude import conclude
-from reports.judge import gather, judge
+from reports.judges.checkers.registry import checks
+from reports.judges.judge import gather, judge
+from reports.judges.words.wording import place, place_in
 from reports.rundir import CheckResult, NodeInfo, Plan, RunDir
 from reports.rundir.history import JOURNEYS
-from reports.wording import place, place_in
 from tests.helpers.report_synth import operation, write_history
 
 SERVICES = [NodeInfo(name=name, role=name, az=name) for name in ("db", "web")]

@@ -4,12 +4,13 @@ import msgspec
 import pytest
 
 from blackstart.claims import Claim
-from reports import metrics, wording
-from reports.judge import gather, judge
+from reports.judges import metrics
+from reports.judges.judge import gather, judge
+from reports.judges.run_claims import decided
+from reports.judges.words import wording
 from reports.render.headline import headline as short_headline
 from reports.render.opening import headline_of
 from reports.render.run import ReportedRun
-from reports.run_claims import decided
 from reports.rundir import Availability, CheckResult, Expectation, FaultRecord, LoadSummary, Plan, Verdict
 from tests.helpers.in_process.verdicts import verdict_on
 from tests.helpers.report_runs import Shape, make_run

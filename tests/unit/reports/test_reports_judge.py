@@ -11,10 +11,11 @@ import msgspec
 import pytest
 
 from blackstart._shared.phrases import percent
-from reports import expectations, metrics, wording
 from reports.conclude import conclude
-from reports.expectations import Measurements
-from reports.judge import gather, judge
+from reports.judges import expectations, metrics
+from reports.judges.expectations import Measurements
+from reports.judges.judge import gather, judge
+from reports.judges.words import wording
 from reports.render.charts import nice_ceiling
 from reports.render.junit import junit
 from reports.render.page import render

@@ -7,8 +7,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from reports.checkers.corruption import Tally, check
 from reports.conclude import conclude
+from reports.judges.checkers.corruption import Tally, check
 from reports.render.ledger import fate, figure, rows, tone
 from tests.helpers.report_runs import FAULT, Shape, ledger, make_run
 

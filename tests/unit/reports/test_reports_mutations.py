@@ -24,8 +24,8 @@ from cluster.gameday.checks import (
     restores,
     stream,
 )
-from reports.checkers import corruption
-from reports.checkers.evidence import History
+from reports.judges.checkers import corruption
+from reports.judges.checkers.evidence import History
 from reports.rundir import Operation, RunDir
 from tests.helpers.report_synth import operation
 

@@ -11,8 +11,8 @@ from blackstart.claims import Claim
 from blackstart.errors import PlatformError
 from blackstart.excuses import Excuse
 from chaos.playbook.model import ReportSpec
-from reports.checkers.evidence import FINDINGS_MAX
-from reports.judge import gather, judge
+from reports.judges.checkers.evidence import FINDINGS_MAX
+from reports.judges.judge import gather, judge
 from reports.render.charts import Axis
 from reports.render.headline import CHARACTERS_MAX
 from reports.render.lanes import POINTS_MAX, lines

@@ -12,12 +12,13 @@ from msgspec.structs import replace
 from blackstart._shared.phrases import seconds
 from cluster.core.keys import encode_hash
 from cluster.gameday.reports.partitions import KEPT, NEVER, UNKNOWN, with_chains, write_outages
-from reports import metrics, recovery_wording, wording
 from reports.conclude import conclude
-from reports.expectations import Measurements, grade
-from reports.figures import FIGURES_BY_KEY
+from reports.judges import metrics
+from reports.judges.comparing.figures import FIGURES_BY_KEY
+from reports.judges.expectations import Measurements, grade
+from reports.judges.stray_outages import stray_outages
+from reports.judges.words import recovery_wording, wording
 from reports.rundir import Event, FaultRecord, Operation, Plan, PlannedFault, Recovery, Step, Verdict
-from reports.stray_outages import stray_outages
 from tests.helpers.report_runs import FAULT, HEAL, Shape, make_run
 from tests.helpers.report_synth import MS, operation
 

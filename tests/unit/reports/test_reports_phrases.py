@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from blackstart._shared import phrases
+from reports.judges.words.wording import place, story
 from reports.rundir import CheckResult, FaultRecord, LoadSummary, NodeInfo, Plan, PlannedFault, Verdict
-from reports.wording import place, story
 from tests.helpers.in_process.verdicts import verdict_on
 
 

@@ -3,11 +3,11 @@
 import msgspec
 import pytest
 
-from reports import canaries
-from reports.expectations import Measurements, grade
-from reports.judge import gather, judge
-from reports.pressure import HostPressure
-from reports.refusals import Refusals
+from reports.judges import canaries
+from reports.judges.expectations import Measurements, grade
+from reports.judges.judge import gather, judge
+from reports.judges.pressure import HostPressure
+from reports.judges.refusals import Refusals
 from reports.render.page import render
 from reports.rundir import AlarmRecord, Expectation, FaultRecord, Operation, Plan, Probe, Recovery
 from reports.rundir.host import HostSample

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from chaos.cli import run as blackstart
-from reports.canaries import grade
-from reports.figures import FIGURES
+from reports.judges.canaries import grade
+from reports.judges.comparing.figures import FIGURES
 from reports.rundir import AlarmRecord, FaultRecord, Probe, RunDir, Verdict
 from tests.helpers.past_runs import Past, past_run
 from tests.helpers.places import DOCS, PLAYBOOKS

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.gameday.view import ClusterView
 from cluster.gameday.watch import Memory, tell
-from reports.judge import Evidence, gather, judge
+from reports.judges.judge import Evidence, gather, judge
 from reports.render.lanes import ROWS_MAX, Bar, packed
 from reports.render.page import render
 from reports.render.picture.frames import changes_s, frames, most_telling

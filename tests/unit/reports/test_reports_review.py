@@ -10,16 +10,16 @@ import msgspec
 import pytest
 
 from cluster.gameday.reports.failover import failovers
-from reports.canaries import grade
 from reports.conclude import stored_verdict
-from reports.harm.baseline import Request
-from reports.harm.course import State
-from reports.judge import gather, judge
+from reports.judges.canaries import grade
+from reports.judges.harm.baseline import Request
+from reports.judges.harm.course import State
+from reports.judges.judge import gather, judge
+from reports.judges.review.aftermath import aftermath
+from reports.judges.review.alarms import reviewed
+from reports.judges.review.impact import Felt, impact, worst_first
 from reports.render.chain import pictures
 from reports.render.page import render
-from reports.review.aftermath import aftermath
-from reports.review.alarms import reviewed
-from reports.review.impact import Felt, impact, worst_first
 from reports.rundir import AlarmRecord, Election, FaultRecord, Operation, Probe, RunDir, Verdict
 from tests.helpers.report_runs import HEAL, S, Shape, make_run
 

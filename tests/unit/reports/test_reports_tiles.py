@@ -5,7 +5,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from reports.render.page import render
 from reports.rundir import Recovery
 from tests.helpers.report_runs import Shape, make_run

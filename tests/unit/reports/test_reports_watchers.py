@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable
 import msgspec
 import pytest
 
-from reports.checkers import alarms, canaries
-from reports.checkers.evidence import History
+from reports.judges.checkers import alarms, canaries
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult, Event, Operation, Probe, RunDir, read_events, read_probes
 from tests.helpers.report_runs import FAULT, HEAL, Shape, make_run
 

@@ -4,11 +4,12 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.gameday.reports.partitions import with_chains, write_outages
-from reports import metrics, recovery_wording, wording
-from reports.expectations import Measurements, grade
-from reports.refusals import Refusals
+from reports.judges import metrics
+from reports.judges.expectations import Measurements, grade
+from reports.judges.refusals import Refusals
+from reports.judges.table_outages import table_outages
+from reports.judges.words import recovery_wording, wording
 from reports.rundir import FaultRecord, Plan, Verdict, locust
-from reports.table_outages import table_outages
 from tests.helpers.report_synth import MS, operation
 
 FAULT = FaultRecord(name="notes fail", kind="api-fault", injected_s=10.0, healed_s=20.0)

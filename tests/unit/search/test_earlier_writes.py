@@ -9,9 +9,9 @@ from blackstart.excuses import Excuse
 from chaos.search.earlier_writes import ITEMS_A_PLAY, ITEMS_MAX, sample_after
 from loadgen.driver import final_reads
 from loadgen.recorder import Orders
-from reports.checkers import durability, linearizability, transactions
-from reports.checkers.evidence import History
-from reports.metrics import load_operations
+from reports.judges.checkers import durability, linearizability, transactions
+from reports.judges.checkers.evidence import History
+from reports.judges.metrics import load_operations
 from reports.rundir import CheckResult, RunDir, Verdict
 from reports.rundir.history import UNTOLD, HistoryWriter, write_operations
 

@@ -25,7 +25,7 @@ from chaos.systems.health import TargetHealth
 from chaos.systems.moments import Moments
 from cluster.gameday.simulated.clock import VirtualTime
 from cluster.sim.simulation import Simulation
-from reports.expectations import Measurements, grade
+from reports.judges.expectations import Measurements, grade
 from reports.rundir import FaultRecord, Plan
 from reports.rundir.history import Acknowledgements, HistoryWriter
 from tests.helpers.platform.machines import PaperMachine, inject

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.gameday.checks import regions, stream
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
 from reports.rundir import CheckResult, Operation
 from reports.rundir.regions import RegionItems
 from reports.rundir.streams import Delivery, Reading, StreamReadings

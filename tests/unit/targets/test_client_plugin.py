@@ -19,8 +19,8 @@ from loadgen.encoding import RegisterEncoding
 from loadgen.plugin import HANGING_MAX, REFUSALS_MAX, ClientThread, OpeningTime
 from loadgen.recorder import Orders
 from loadgen.workloads.register import Register
-from reports.checkers import durability, linearizability, transactions
-from reports.checkers.evidence import History
+from reports.judges.checkers import durability, linearizability, transactions
+from reports.judges.checkers.evidence import History
 from reports.rundir.history import UNTOLD
 from tests.helpers.blackstart import wait_until
 

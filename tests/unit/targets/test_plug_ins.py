@@ -66,7 +66,7 @@ def test_a_plug_in_that_is_not_installed_is_named_by_the_plan(tmp_path, monkeypa
 )
 def test_a_checker_passes_only_on_evidence(tmp_path, monkeypatch, check, result, verdict):
     checker = type("Mine", (Checker,), {"name": "acme.mine", "__doc__": "It holds.", "check": staticmethod(check)})
-    for module in ("chaos.planning.prepare", "reports.checkers.registry", "reports.conclude"):
+    for module in ("chaos.planning.prepare", "reports.judges.checkers.registry", "reports.conclude"):
         monkeypatch.setattr(f"{module}.installed", lambda: {checker.name: checker})
     game = game_day(tmp_path, PLAYBOOK + "verify: {checks: [acme.mine]}")[0]
     found = game.play()

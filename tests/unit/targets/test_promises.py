@@ -14,8 +14,8 @@ from chaos.commands.show import promise_text
 from chaos.systems.file import TargetFile
 from chaos.systems.promises import as_written, history_checks, promises_of
 from loadgen.workloads.register import Register
-from reports.checkers.evidence import History
-from reports.judge import gather, judge
+from reports.judges.checkers.evidence import History
+from reports.judges.judge import gather, judge
 from reports.render.page import render
 from reports.rundir import Plan, RunDir
 from reports.rundir.history import CONDITION_FAILED, UNTOLD

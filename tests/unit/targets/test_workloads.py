@@ -16,13 +16,13 @@ from blackstart.history import Model
 from chaos import cli
 from loadgen import driver, loop
 from loadgen.recorder import Orders
-from reports.checkers.evidence import History
-from reports.checkers.registry import run_checks
-from reports.checkers.workloads import registry as workloads
-from reports.checkers.workloads.registry import BUILT_IN, playable, workload_named
-from reports.checkers.workloads.verdict import recognise_and_judge
-from reports.histories.files import read_file
-from reports.histories.runs import calls_of, events_of, export
+from reports.judges.checkers.evidence import History
+from reports.judges.checkers.registry import run_checks
+from reports.judges.checkers.workloads import registry as workloads
+from reports.judges.checkers.workloads.registry import BUILT_IN, playable, workload_named
+from reports.judges.checkers.workloads.verdict import recognise_and_judge
+from reports.judges.histories.files import read_file
+from reports.judges.histories.runs import calls_of, events_of, export
 from reports.rundir import Plan, RunDir
 from reports.rundir.records import Promises
 from tests.helpers.places import DOCS

@@ -15,10 +15,10 @@ from chaos.audit.planning import gaps
 from chaos.audit.planning.series import RECREATE, Experiment
 from loadgen.clients import SHIPPED
 from loadgen.clients.base import Persistence, Usage
-from reports.audit import render
-from reports.audit.notes import notes
-from reports.audit.result import Writes
-from reports.harm.baseline import Request
+from reports.judges.audit import Writes
+from reports.judges.harm.baseline import Request
+from reports.render.audit import render
+from reports.render.audit.notes import notes
 from tests.helpers.in_process.audits import (
     BUSY,
     BUSY_EARLIER,

@@ -10,9 +10,9 @@ from chaos.audit.judging.excuses import diagnose
 from chaos.audit.judging.observation import Observation
 from chaos.audit.model.layout import SurgePlan
 from chaos.audit.planning.series import SURGE_EXPERIMENT
-from reports.audit.result import Writes
-from reports.harm.baseline import Request
-from reports.harm.course import State
+from reports.judges.audit import Writes
+from reports.judges.harm.baseline import Request
+from reports.judges.harm.course import State
 from tests.helpers.in_process.audits import (
     BUSY,
     BUSY_EARLIER,

@@ -10,12 +10,12 @@ import pytest
 
 from blackstart.errors import Deviation
 from chaos import cli
-from reports.checkers.evidence import History
 from reports.conclude import conclude
-from reports.judge import Evidence, gather, judge
+from reports.judges.checkers.evidence import History
+from reports.judges.judge import Evidence, gather, judge
+from reports.judges.system_report import SystemReport
 from reports.rundir import Plan, PlannedFault, RunDir
 from reports.rundir.host import HostSample
-from reports.system_report import SystemReport
 from tests.helpers.in_process.verdicts import RANK
 from tests.helpers.platform.smallest_system import PLAYBOOK, Eye, game_day
 from tests.helpers.report_runs import Shape, make_run

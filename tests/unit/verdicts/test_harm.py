@@ -4,10 +4,10 @@ from random import Random
 
 import pytest
 
-from reports.harm.baseline import WHOLE_LOAD, Baselines, Request, Tally
-from reports.harm.course import State
-from reports.harm.limits import Limits, Severity, latest_requests
-from reports.harm.recovery import Assessment, Recovery, Standing, assess, standing_of
+from reports.judges.harm.baseline import WHOLE_LOAD, Baselines, Request, Tally
+from reports.judges.harm.course import State
+from reports.judges.harm.limits import Limits, Severity, latest_requests
+from reports.judges.harm.recovery import Assessment, Recovery, Standing, assess, standing_of
 
 FAULT_S = 20
 OK, ERROR = (0.1, None), (0.1, "HTTP 500")

@@ -9,8 +9,8 @@ import pytest
 
 from chaos.audit.judging.analysis import ending_of
 from chaos.audit.judging.observation import Observation
-from reports.audit.result import Writes
-from reports.harm.baseline import Request
+from reports.judges.audit import Writes
+from reports.judges.harm.baseline import Request
 from tests.helpers.in_process.audits import BUSY, CRASH, CUT_POWER, DEAD, LAYOUT, PAUSE, QUIET, audit_of, baseline_of
 from tests.helpers.in_process.verdicts import RANK
 

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from chaos import cli
-from reports.judge import gather, judge
+from reports.judges.judge import gather, judge
 from tests.helpers.in_process.verdicts import RANK
 from tests.helpers.oracles.days import random_day, record, worse_days
 

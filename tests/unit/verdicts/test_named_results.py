@@ -5,11 +5,11 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from reports.checkers.evidence import Check
-from reports.checkers.registry import checks
 from reports.conclude import conclude
-from reports.judge import gather
-from reports.named_results import with_named_results
+from reports.judges.checkers.evidence import Check
+from reports.judges.checkers.registry import checks
+from reports.judges.judge import gather
+from reports.judges.named_results import with_named_results
 from reports.render.markdown import markdown
 from reports.render.opening import opening
 from reports.render.run import ReportedRun
@@ -79,7 +79,7 @@ def test_a_lost_ledger_is_not_told_as_undamaged_disks():
 
 def test_a_check_joins_by_naming_what_it_validates(monkeypatch):
     orders = Check(None, title="Orders", failure="orders are missing", validates="confirmed order")
-    monkeypatch.setattr("reports.named_results.checks", lambda: {**checks(), "orders": orders})
+    monkeypatch.setattr("reports.judges.named_results.checks", lambda: {**checks(), "orders": orders})
     validation = summed(result("durability"), result("orders", looked_at=1200)).logical_validation
     assert validation.checks == ["durability", "orders"]
     assert validation.why == "no violation in 7 acknowledged writes and 1,200 confirmed orders"

@@ -16,13 +16,13 @@ from chaos.audit.planning.series import Experiment
 from chaos.errors import FileProblems
 from chaos.planning.prepare import alarms_of, alerts_of, refuse_alerts
 from chaos.playbook.load import parse
-from reports.alerts import expectations
-from reports.alerts.grading import review
-from reports.alerts.selector import selector_of
-from reports.alerts.timeline import Rule, watched_in
-from reports.audit.result import Audit
+from reports.judges.alerts import expectations
+from reports.judges.alerts.grading import review
+from reports.judges.alerts.selector import selector_of
+from reports.judges.alerts.timeline import Rule, watched_in
+from reports.judges.audit import Audit
+from reports.judges.run_claims import decided
 from reports.render.alerts import grade_words
-from reports.run_claims import decided
 from reports.rundir import FaultRecord, Plan, Verdict
 
 RULE = {"name": "Down", "labels": {"severity": "page"}, "query": "errors > 0", "for_s": 300.0, "interval_s": 2.0}

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from canaries.alarms.board import AlarmBoard
 from canaries.alarms.events import alarm_of
 from canaries.alarms.health import Policy
-from reports.checkers import alarms
-from reports.checkers.evidence import History
+from reports.judges.checkers import alarms
+from reports.judges.checkers.evidence import History
 from reports.rundir import Event, Probe
 from tests.helpers.alarms.evidence import LoadEvidence, load_evidence
 

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from reports.checkers import alarms, canaries
-from reports.checkers.evidence import History
+from reports.judges.checkers import alarms, canaries
+from reports.judges.checkers.evidence import History
 from reports.rundir import Event, Plan, Probe, read_events
 from tests.helpers.alarms.evidence import END_S, canary_evidence
 from tests.helpers.alarms.rig import canary_rig

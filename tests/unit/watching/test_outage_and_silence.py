@@ -13,7 +13,7 @@ from canaries.alarms.evaluation import Rule
 from canaries.alarms.watchdog import CRASHED, SILENT, Watchdog, silence_limit_s
 from canaries.checks.fleet import CanaryFailed
 from canaries.model.config import GAME_DAY, Endpoint
-from reports.canaries import WATCHDOGS
+from reports.judges.canaries import WATCHDOGS
 from tests.helpers.alarms.rig import canary_rig
 
 TWO = (Endpoint("a", "u"), Endpoint("b", "v"))

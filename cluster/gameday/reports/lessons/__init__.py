@@ -16,8 +16,8 @@ from cluster.gameday.reports.lessons import (
     log_replicas,
     zone_shift,
 )
+from reports.judges.system_report import SystemReport
 from reports.rundir import Verdict
-from reports.system_report import SystemReport
 
 CHARTS = {
     "admission": admission.chart,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from blackstart.system import Chart
 from cluster.gameday.checks.admission import table_writes, write_capacity, write_seconds
-from reports.system_report import SystemReport
+from reports.judges.system_report import SystemReport
 
 
 def chart(report: SystemReport) -> Chart:

@@ -8,9 +8,9 @@ from http import HTTPStatus
 from blackstart.system import Chart
 from cluster.gameday.checks.caches import last_told_window, lookup_rates
 from cluster.gameday.checks.dependencies import WINDOW_S
-from reports.checkers.evidence import History
+from reports.judges.checkers.evidence import History
+from reports.judges.system_report import SystemReport
 from reports.rundir import read_node_events
-from reports.system_report import SystemReport
 
 SIZED = "memds-sized"
 """The event of a MemDS node that has limited its look-ups. Only a seeded bug does that."""

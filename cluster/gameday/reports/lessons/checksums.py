@@ -6,7 +6,7 @@ from bisect import bisect_right
 
 from blackstart.system import Chart
 from cluster.gameday.checks.checksums import damaged_messages, wrong_values
-from reports.system_report import SystemReport
+from reports.judges.system_report import SystemReport
 
 
 def chart(report: SystemReport) -> Chart:

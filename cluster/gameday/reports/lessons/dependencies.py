@@ -6,8 +6,8 @@ from collections import Counter
 
 from blackstart.system import Chart
 from cluster.gameday.checks import dependencies
+from reports.judges.system_report import SystemReport
 from reports.rundir import read_node_events, read_probes
-from reports.system_report import SystemReport
 
 
 def chart(report: SystemReport) -> Chart:

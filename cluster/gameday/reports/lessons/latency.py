@@ -6,7 +6,7 @@ import math
 
 from blackstart.system import Chart
 from cluster.gameday.checks.latency import curves
-from reports.system_report import SystemReport
+from reports.judges.system_report import SystemReport
 
 
 def chart(report: SystemReport) -> Chart:

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from blackstart.system import Chart
 from cluster.gameday.checks.log_replicas import first_loss_s, healings
 from cluster.gameday.reports.partitions import RunSpan
-from reports.system_report import SystemReport
+from reports.judges.system_report import SystemReport
 
 
 def chart(report: SystemReport) -> Chart:

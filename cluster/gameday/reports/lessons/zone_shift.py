@@ -6,7 +6,7 @@ from collections import Counter
 
 from blackstart.system import Chart
 from cluster.gameday.checks.zone_shift import error_times, shifts_in
-from reports.system_report import SystemReport
+from reports.judges.system_report import SystemReport
 
 STEP_S = 2
 

@@ -1,1 +1,0 @@
-"""Judges a game day by what its target file promises, with the checkers of :mod:`reports.checkers.workloads`."""

@@ -1,0 +1,1 @@
+"""The figures of stored runs, and the regressions between two of them."""

@@ -1,0 +1,1 @@
+"""The sentences of a verdict, which the terminal and the reports share."""

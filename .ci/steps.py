@@ -292,7 +292,7 @@ STEPS = {
             "monitor-models",
             8,
             slow("-n 2 tests/unit/places tests/unit/alarms", "slow and deterministic"),
-            "canaries/alarms/{endpoints.py,health.py} canaries/places/{historian.py,journal.py,spool.py}",
+            "canaries/alarms/{endpoints.py,health.py} canaries/places/{backfill.py,journal.py,spool.py}",
         ),
         Step(
             "monitor-weeks",

@@ -58,14 +58,14 @@ ROUTER_US_MAX = {"put": 150, "sget": 120, "eget": 120}
 """What we want a router to use at most."""
 
 
-class Place(NamedTuple):
+class Holders(NamedTuple):
     """Who has a table's one partition."""
 
     leader: str
     followers: tuple[str, ...]
 
 
-def place_of(placed: Mapping[str, Any], table: str) -> Place | None:
+def place_of(placed: Mapping[str, Any], table: str) -> Holders | None:
     """Where a table of one partition is, by the control plane's map; None while nobody is known to lead it.
 
     Raises ``ValueError`` for a table of several: their leaders cannot be told from followers by node.
@@ -78,11 +78,11 @@ def place_of(placed: Mapping[str, Any], table: str) -> Place | None:
         leader = listed["partitions"][0]["leader"]
         nodes = sorted(member["node"] for member in listed["partitions"][0]["members"])
         if leader in nodes:
-            return Place(leader, tuple(node for node in nodes if node != leader))
+            return Holders(leader, tuple(node for node in nodes if node != leader))
     return None
 
 
-def by_hop(used: Mapping[str, float], roles: Mapping[str, str], place: Place) -> dict[str, float]:
+def by_hop(used: Mapping[str, float], roles: Mapping[str, str], place: Holders) -> dict[str, float]:
     """What every node used, summed by what it was for the partition."""
     found = dict.fromkeys(HOPS, 0.0)
     for node, amount in used.items():
@@ -165,9 +165,9 @@ class Measured:
             raise RuntimeError(f"{operation}: {spoken(cell)}")
         return int(cell["sent"])
 
-    def _place(self, table: str) -> Place:
+    def _place(self, table: str) -> Holders:
         """Who leads, as soon as anybody does. Raises ``RuntimeError``."""
-        place: Place = _until(lambda: place_of(placement(self._control, self._roles), table))
+        place: Holders = _until(lambda: place_of(placement(self._control, self._roles), table))
         return place
 
 

@@ -222,8 +222,8 @@ class Alarm:
         self.rule = rule
         self.firing = False
         self._shares: deque[float | None] = deque(maxlen=rule.of)
-        self._low = Tally(rule.of)
-        self._fine = Tally(max(rule.of, rule.clear_windows))
+        self._low = SlidingCount(rule.of)
+        self._fine = SlidingCount(max(rule.of, rule.clear_windows))
         self._since_s: float | None = None
         """When the firing condition began to hold."""
         self._bad: deque[tuple[float, float] | None] = deque(maxlen=rule.of)
@@ -329,7 +329,7 @@ class CompositeAlarm(Alarm):
         return WindowState(on, not on)
 
 
-class Tally:
+class SlidingCount:
     """A sliding count of how many of the last ``size`` windows met a condition."""
 
     def __init__(self, size: int) -> None:

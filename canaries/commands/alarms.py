@@ -27,10 +27,10 @@ from canaries.metrics.cases import promtool_tests
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard as for_grafana
 from canaries.promtool import file as promtool_file
-from canaries.promtool import trial as promtool_trial
+from canaries.promtool import rule_tests as promtool_rules
 from canaries.promtool.origin import ExportedRules
 from canaries.rules.file import load, parse
-from canaries.rules.trial import CaseOutcome, tried
+from canaries.rules.rule_tests import CaseOutcome, tried
 
 NO_TESTS = "ok     every rule can fire; the file has no tests"
 app = typer.Typer(add_completion=False, help="Test alarm rules, export to Prometheus, show error budgets.")
@@ -78,7 +78,7 @@ def played(file: str, watch: WatchRequest | None = None) -> tuple[list[CaseOutco
     if promtool_file.is_promtools(text, name):
         if watch is not None:
             raise InputError("--watch, --interval and --window need a rules file, not a test file of promtool")
-        return promtool_trial.tried(*promtool_file.parse(text, name), Path(file).parent), True
+        return promtool_rules.tried(*promtool_file.parse(text, name), Path(file).parent), True
     rules, document = parse(text, name, os.environ)
     if watch is not None:
         refuse_never_firing(LocatedRules(rules, document), watch)

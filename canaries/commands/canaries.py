@@ -16,6 +16,7 @@ from blackstart._shared.command_line.terminal import at_terminal, console
 from blackstart._shared.phrases import named
 from blackstart.errors import InputError, PlatformError
 from canaries.commands.breakdown import ByOption, LastOption, ShowOption, show_breakdown
+from canaries.commands.dry_run import TestOption, try_everything
 from canaries.commands.edits import Edition, Edits, NotifyEdits, plan_for
 from canaries.commands.game_days import deployer, has_clusters
 from canaries.commands.metrics import ListenOption, MetricsOption, listening, serving
@@ -28,7 +29,6 @@ from canaries.commands.restart_command import command_of
 from canaries.commands.rules import LocatedRules, RulesOption, rules_of
 from canaries.commands.silence import ForOption, ReasonOption, SilenceOption, silence_by_hand
 from canaries.commands.start import Orders, Outside, started
-from canaries.commands.trial import TestOption, try_everything
 from canaries.dynamodb.cost import monthly_usd
 from canaries.dynamodb.policy import least_policy
 from canaries.model.config import TABLE
@@ -240,7 +240,7 @@ def watch_until(seconds: float | None, orders: Orders, metrics: socket.socket | 
         started(orders, Outside(console(), directory, why_gone=use.told if use else lambda: None)) as monitor,
     ):
         loop = monitor.loop
-        with serving(loop.meter, metrics), collecting(loop.vantage, role, listener):
+        with serving(loop.meter, metrics), collecting(loop.mode, role, listener):
             end_s = None if seconds is None else loop.host.now_s() + seconds
             loop.until(end_s, use.told if use else lambda: None, monitor.apply_edits)
         problems = loop.fleet.stop()

@@ -81,7 +81,7 @@ class Edits:
         if self._waiting is not None and watch.host.now_s() >= self._due_s:
             edition, self._waiting = self._waiting, None
             self._enforce(edition, watch)
-        if watch.vantage.is_outdated:
+        if watch.mode.is_outdated:
             self._follow_places(watch)
 
     def _take(self, edition: Edition | Exception, watch: MonitorLoop) -> None:
@@ -116,7 +116,7 @@ class Edits:
         self.current = edition
         if edition.wanted.is_at_endpoints and isinstance(watch.fleet, LocalFleet):
             watch.fleet.change(edition.wanted.endpoints, edition.writers.orders)
-            watch.canary_run.update_plan(plan_for(edition.wanted, watch.vantage.place))
+            watch.canary_run.update_plan(plan_for(edition.wanted, watch.mode.place))
         watch.reload(edition.watchlist)
         self.store_objectives(watch.canary_run, len(watch.board.zones))
 

@@ -23,7 +23,7 @@ from canaries.model.fields import host_and_port, origin_of, usable
 from canaries.monitor.as_monitor import AsMonitor, check_own_place
 from canaries.monitor.as_place import AsPlace
 from canaries.monitor.canary_run import CanaryRun
-from canaries.monitor.vantage import Vantage
+from canaries.monitor.mode import Mode
 from canaries.places.link import Link
 from canaries.places.reporter import Unheard
 from canaries.watch.places import TOKEN_VARIABLE, PlacesSettings, checked_token
@@ -55,10 +55,10 @@ class Role(NamedTuple):
         except InputError as error:
             raise InputError(error.message, hint="Choose another 'listen' under 'places' in the watch file.") from None
 
-    def vantage(self, canary_run: CanaryRun) -> Vantage:
+    def mode(self, canary_run: CanaryRun) -> Mode:
         if self.places is not None:
             return AsMonitor(canary_run.run.canaries, self.place or OWN_PLACE)
-        return Vantage(self.place) if self.link is None else AsPlace(self.place, self.link.send)
+        return Mode(self.place) if self.link is None else AsPlace(self.place, self.link.send)
 
 
 def role_of(place: str | None, monitor: str | None, wanted: WatchRequest) -> Role:
@@ -116,9 +116,9 @@ def try_link(place: str, link: Link) -> dict[str, Any]:
 
 
 @contextmanager
-def collecting(vantage: Vantage, role: Role, listener: socket.socket | None) -> Iterator[None]:
+def collecting(mode: Mode, role: Role, listener: socket.socket | None) -> Iterator[None]:
     """Take the reports of places for as long as the block lasts, if there are any."""
-    if listener is None or role.places is None or not isinstance(vantage, AsMonitor):
+    if listener is None or role.places is None or not isinstance(mode, AsMonitor):
         yield
         return
     from blackstart._shared.web.server import BackgroundServer
@@ -126,7 +126,7 @@ def collecting(vantage: Vantage, role: Role, listener: socket.socket | None) -> 
 
     tls = role.places.tls
     files = {} if tls is None else {"ssl_certfile": tls.cert_file, "ssl_keyfile": tls.key_file}
-    with closing(BackgroundServer("places", routes_of(vantage.inbox), listener, **files)) as server:
+    with closing(BackgroundServer("places", routes_of(mode.inbox), listener, **files)) as server:
         server.start()
         url = f"{'https' if tls else 'http'}://{role.places.listen}"
         expected = shortened([place.name for place in role.places.expected])

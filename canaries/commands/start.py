@@ -25,12 +25,12 @@ from canaries.model.config import Endpoint
 from canaries.model.counts import Source
 from canaries.model.host import THIS_HOST, Host
 from canaries.monitor.as_monitor import AsMonitor
-from canaries.monitor.canary_run import KEEP_BYTES, CanaryRun, Companion
+from canaries.monitor.canary_run import KEEP_BYTES, CanaryRun, TargetObserver
 from canaries.monitor.lineage import take_over_series
 from canaries.monitor.local_fleet import LocalFleet
 from canaries.monitor.loop import MonitorLoop
+from canaries.monitor.mode import Mode
 from canaries.monitor.overview import Overview
-from canaries.monitor.vantage import Vantage
 from canaries.notify.delivery import deliver
 from canaries.notify.notifier import Deliver, Notifier
 from canaries.places.counts import FromPlaces
@@ -83,9 +83,9 @@ def started(orders: Orders, outside: Outside) -> Iterator[Monitor]:
     """Start the canaries and open their stores; always clean up on exit."""
     watched, wanted = orders.edits.watched, orders.edits.current.wanted
     canary_run = CanaryRun(watched, orders.out, orders.again, outside.host)
-    vantage, run = orders.role.vantage(canary_run), canary_run.run
+    mode, run = orders.role.mode(canary_run), canary_run.run
     orders.edits.store_objectives(canary_run)
-    companion, endpoints = _prepared(canary_run, wanted.table)
+    observer, endpoints = _prepared(canary_run, wanted.table)
     fleet = fleet_on(canary_run, endpoints, wanted, orders.edits.current.writers.orders, outside)
     ended = "error"
     try:
@@ -93,18 +93,18 @@ def started(orders: Orders, outside: Outside) -> Iterator[Monitor]:
             canary_run.backlog.write(partial(take_over_series, watched, run))
         with (
             closing(Series(run.canaries / "series.sqlite", outside.host.wall_s)) as series,
-            closing(_overview_of(canary_run, endpoints, orders.edits, vantage, outside)) as overview,
+            closing(_overview_of(canary_run, endpoints, orders.edits, mode, outside)) as overview,
         ):
             file = orders.notify_edits.current
-            notifier = notifier_of(file, canary_run, vantage.place, outside.deliver, outside.console)
+            notifier = notifier_of(file, canary_run, mode.place, outside.deliver, outside.console)
             fleet.unwell = [one.az for one in endpoints if f"cfa-{watched.each}-{one.az}" in canary_run.firing]
             fleet.launch(watched.launcher)
             fleet.await_ready(READY_LIMIT_S)
-            companion.watch(fleet)
+            observer.watch(fleet)
             spec, watchlist = wanted.spec, orders.edits.current.watchlist
             loop = MonitorLoop(
-                fleet, companion, canary_run, series, spec.window, spec.threshold, watchlist, wanted.probing,
-                overview, outside.console, outside.faults_of, vantage,
+                fleet, observer, canary_run, series, spec.window, spec.threshold, watchlist, wanted.probing,
+                overview, outside.console, outside.faults_of, mode,
             )  # fmt: skip
             with closing(loop):
                 orders.edits.store_objectives(canary_run, len(loop.board.zones))
@@ -119,31 +119,31 @@ def started(orders: Orders, outside: Outside) -> Iterator[Monitor]:
         raise PlatformError(f"windows cannot be stored in {run.canaries}: {error}", hint=hint) from error
     finally:
         fleet.kill()
-        companion.close()
+        observer.close()
         canary_run.close(ended)
 
 
 def _overview_of(
-    canary_run: CanaryRun, endpoints: Sequence[Endpoint], edits: Edits, vantage: Vantage, outside: Outside
+    canary_run: CanaryRun, endpoints: Sequence[Endpoint], edits: Edits, mode: Mode, outside: Outside
 ) -> Overview:
     wanted = edits.current.wanted
 
     def open_source(source: SecondSource, position: str) -> Source:
-        if source.from_places and isinstance(vantage, AsMonitor):
-            return FromPlaces(vantage.journal, source.name, position)
+        if source.from_places and isinstance(mode, AsMonitor):
+            return FromPlaces(mode.journal, source.name, position)
         return outside.open_source(source.naming(edits.routes_of(source.name)), position, canary_run.watched.routers)
 
     directory, write = canary_run.run.canaries, canary_run.backlog.write
     return Overview(directory, endpoints, wanted.table, wanted.sources, write, open_source)
 
 
-def _prepared(canary_run: CanaryRun, table: str) -> tuple[Companion, Sequence[Endpoint]]:
+def _prepared(canary_run: CanaryRun, table: str) -> tuple[TargetObserver, Sequence[Endpoint]]:
     """Prepare the canaries' table; on failure, leave nothing behind."""
-    companion = canary_run.watched.companion(canary_run)
+    observer = canary_run.watched.observer(canary_run)
     try:
-        return companion, companion.prepare(table)
+        return observer, observer.prepare(table)
     except BaseException:
-        companion.close()
+        observer.close()
         canary_run.discard()
         raise
 

@@ -14,7 +14,7 @@ from canaries.metrics.promql import duration, limit_label, quoted
 from canaries.rules.applied import places_of
 from canaries.rules.case import Case, spread
 from canaries.rules.file import RulesFile
-from canaries.rules.trial import windows_of
+from canaries.rules.rule_tests import windows_of
 
 WHO: Final = {"job": "canaries", "instance": "test"}
 

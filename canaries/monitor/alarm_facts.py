@@ -24,7 +24,7 @@ from canaries.incidents.incident import Firing, Incident, Kind, level_of
 from canaries.model.catalog import AlarmEntry, Entry, Severity
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
-from canaries.monitor.vantage import Vantage
+from canaries.monitor.mode import Mode
 from canaries.notify.labelling import NOTIFY_FILE_REFUSED, labels_of, severity_of
 from canaries.notify.notices import Seen
 
@@ -43,12 +43,12 @@ class AlarmFacts:
     """Describes the alarms of one board. ``firing`` are those that fire, which their owner keeps up to date."""
 
     def __init__(
-        self, board: AlarmBoard, excuses: Excuses, trouble: Trouble, vantage: Vantage, firing: Mapping[str, StoredAlarm]
+        self, board: AlarmBoard, excuses: Excuses, trouble: Trouble, mode: Mode, firing: Mapping[str, StoredAlarm]
     ) -> None:
         self._board = board
         self._excuses = excuses
         self._trouble = trouble
-        self._vantage = vantage
+        self._mode = mode
         self._firing = firing
         self._own = {alarm.rule.name for alarm in board.watchdog.alarms} if board.watchdog else set()
         self._warning = {
@@ -92,7 +92,7 @@ class AlarmFacts:
         return fields
 
     def labels(self, rule: Rule) -> dict[str, str]:
-        place = {"place": self._vantage.place} if self._vantage.place else {}
+        place = {"place": self._mode.place} if self._mode.place else {}
         return place | labels_of(rule, self._entry(rule))
 
     def is_duplicate(self, rule: Rule) -> bool:
@@ -158,7 +158,7 @@ class AlarmFacts:
         details = []
         if change.zone in board.services and (error := self._trouble.errors.get(change.zone or "")):
             details.append(f"the last error: {error}")
-        if change.zone and (witnesses := self._vantage.witnesses(change.zone)):
+        if change.zone and (witnesses := self._mode.witnesses(change.zone)):
             details.append(witnesses)
         if change.rule.name == REGIONAL and (failing := self._failing_services(change.rule)):
             details.append(f"failing: {shortened(failing)}")
@@ -173,7 +173,7 @@ class AlarmFacts:
     def firing_of(self, change: AlarmChange, severity: Severity, *, is_practice: bool) -> Firing:
         """An alarm as grouping sees it."""
         rule, service = change.rule, self._board.service_of(change.rule)
-        kind = "outage" if self._vantage.is_outage(rule.name) else KINDS.get(self.topic(rule), "outage")
+        kind = "outage" if self._mode.is_outage(rule.name) else KINDS.get(self.topic(rule), "outage")
         level = level_of(severity)
         if kind == "outage" and self.topic(rule) != "latency":  # errors are worse than slowness, wherever that is
             hurts_customers = rule.selection is not None or self._hurts_customers(service)
@@ -189,8 +189,8 @@ class AlarmFacts:
             return " ".join(rule.labels[label] for label in rule.selection.by if label in rule.labels)
         if _is_of_whole_source(rule):
             return f"source {rule.labels['source']}"
-        if self._vantage.is_outage(rule.name):
-            return f"place {self._vantage.place}"
+        if self._mode.is_outage(rule.name):
+            return f"place {self._mode.place}"
         if rule.name == REGIONAL:
             return ALL
         return rule.zone if rule.zone and kind != "monitor" else rule.name

@@ -22,8 +22,8 @@ from canaries.monitor.canary_run import CanaryRun, unfinished
 from canaries.monitor.excuses import Excuses
 from canaries.monitor.holding import Holding
 from canaries.monitor.incident_log import IncidentLog
+from canaries.monitor.mode import Mode
 from canaries.monitor.practice import Disturbances, Practice, Practices
-from canaries.monitor.vantage import Vantage
 from canaries.notify.notices import Present
 
 LINGER_S: Final = 60.0
@@ -40,7 +40,7 @@ class Announcer:
         excuses: Excuses,
         disturbances: Disturbances,
         trouble: Trouble,
-        vantage: Vantage,
+        mode: Mode,
         calm_s: float,
         say: Callable[[str, str], None],
     ) -> None:
@@ -49,7 +49,7 @@ class Announcer:
         self._excuses = excuses
         self._disturbances = disturbances
         self._trouble = trouble
-        self._vantage = vantage
+        self._mode = mode
         self._say = say
         self.incidents = IncidentLog(canary_run, calm_s, say)
         self.firing: dict[str, StoredAlarm] = {}
@@ -61,8 +61,8 @@ class Announcer:
 
     def watch(self, board: AlarmBoard) -> None:
         self._board = board
-        self._facts = AlarmFacts(board, self._excuses, self._trouble, self._vantage, self.firing)
-        self._holding = Holding(board, self._facts, self._excuses, self._vantage, self._host, self._changes, self.held)
+        self._facts = AlarmFacts(board, self._excuses, self._trouble, self._mode, self.firing)
+        self._holding = Holding(board, self._facts, self._excuses, self._mode, self._host, self._changes, self.held)
         self._practices = Practices(board, self._facts, self._disturbances, self._host)
 
     def catalog(self, flaws: Mapping[str, str]) -> tuple[AlarmEntry, ...]:
@@ -138,7 +138,7 @@ class Announcer:
         firing = self._facts.firing_of(change, alarm.severity, is_practice=change.name in self._practice)
         incident = self.incidents.fire(firing)
         self.firing[change.name] = alarm._replace(incident=incident)
-        key = self._vantage.page_key(firing)
+        key = self._mode.page_key(firing)
         return fields_of_firing(firing) | {"incident": incident} | ({"page_key": key} if key else {})
 
     def _clear(self, change: AlarmChange) -> None:
@@ -327,7 +327,7 @@ class Announcer:
         text = f"alarm {fields['name']} {fields['state']}"
         style = "bold red" if fields["state"] == "fired" else "green"
         if fields.get("held"):
-            excuse = "is left to the monitor" if self._vantage.leaves_to_others(fields["name"]) else "is silenced"
+            excuse = "is left to the monitor" if self._mode.leaves_to_others(fields["name"]) else "is silenced"
             text, style = f"{text}, but {excuse}", "yellow"
         why = fields.get("why") or (
             f"it lasted {period(fields['began'], fields['ended'])}" if "ended" in fields else ""

@@ -1,4 +1,4 @@
-"""The vantage of a monitor to which places report. It judges what they agree on."""
+"""The mode of a monitor to which places report. It judges what they agree on."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ from canaries.model.timing import RECORD_S
 from canaries.monitor.as_place import Reporting
 from canaries.monitor.canary_run import KEEP_BYTES
 from canaries.monitor.local_fleet import LocalFleet
-from canaries.monitor.vantage import Surroundings, Vantage, View
+from canaries.monitor.mode import Mode, Surroundings, View
 from canaries.monitor.watchlist import Watchlist
 from canaries.notify.labelling import severity_of
 from canaries.places.alarms import SILENT_S, PlaceAlarms
+from canaries.places.backfill import Backfill
 from canaries.places.collector import DELAY_S, Collector
 from canaries.places.corrections import Judged
-from canaries.places.historian import Historian
 from canaries.places.inbox import Inbox, NotJudging
 from canaries.places.journal import Journal
 from canaries.places.report import Answer, Description, Report, Slice, Standing
@@ -47,7 +47,7 @@ WARNING_S: Final = 3600.0
 WARNINGS_MAX: Final = 20
 
 
-class AsMonitor(Vantage):
+class AsMonitor(Mode):
     """Takes the reports of places. If it has endpoints of its own, it is one more place, called ``own_place``."""
 
     def __init__(self, directory: Path, own_place: str) -> None:
@@ -73,7 +73,7 @@ class AsMonitor(Vantage):
             around.fleet.keeps_copies = False
         self.inbox = Inbox(self.journal, around.canary_run.host)
         self.own = Reporting(self._own_place, self._receive_own, around)
-        self._historian = Historian(self.journal, around.series, around.incidents, self._directory, self._now())
+        self._backfill = Backfill(self.journal, around.series, around.incidents, self._directory, self._now())
         self._collector.on_described = lambda at, what: backlog.write(
             partial(self.journal.describe, at, what, self._now())
         )
@@ -169,7 +169,7 @@ class AsMonitor(Vantage):
         if maintenance != self._maintenance:
             self._maintenance = maintenance
             backlog.write(partial(self.journal.plan_maintenance, maintenance, self._now()))
-        if now_s >= self._count_s or self._historian.has_more:
+        if now_s >= self._count_s or self._backfill.has_more:
             self._count_s, self._counted_s = math.inf, now_s
             self._count(now_s)
         while self._earlier:
@@ -209,11 +209,11 @@ class AsMonitor(Vantage):
         }
 
         def count() -> None:
-            self._historian.count(known_until, self._collector.agree, booted + now_s)
-            for name, began in self._historian.correct(judged, known_until, booted + now_s):
+            self._backfill.count(known_until, self._collector.agree, booted + now_s)
+            for name, began in self._backfill.correct(judged, known_until, booted + now_s):
                 self._earlier.append((name, began - booted))
 
-        self._around.canary_run.backlog.write(count, replacing=self._historian)
+        self._around.canary_run.backlog.write(count, replacing=self._backfill)
 
     def _judged(self, name: str) -> Judged:
         policy, rule = self._board.policies[name], self._board.built_in[self._board.alarm_name(name)]

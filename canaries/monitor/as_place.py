@@ -1,4 +1,4 @@
-"""The vantage of a place. It judges its probes as any monitor does, but pages only if its own monitor cannot."""
+"""The mode of a place. It judges its probes as any monitor does, but pages only if its own monitor cannot."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from canaries.model.counts import SourceReading
 from canaries.model.host import NEVER, Worker
 from canaries.model.operations import ALL_OPERATIONS
 from canaries.model.timing import RECORD_S
-from canaries.monitor.vantage import Surroundings, Vantage, View
+from canaries.monitor.mode import Mode, Surroundings, View
 from canaries.places.alarms import MONITOR_SILENT, SILENT_S
 from canaries.places.report import TEXT_MAX, Condition, Description, OwnAlarm, Standing
 from canaries.places.reporter import Reporter, Send
@@ -90,7 +90,7 @@ def _description_of(fleet: CanaryFleet, endpoint: Endpoint, view: View, only_rea
     return Description(complete, entry, view.watchlist.digests.get(entry.name, ""), only_reads)
 
 
-class AsPlace(Vantage):
+class AsPlace(Mode):
     """Reports to a monitor with ``send``."""
 
     has_last_word = False

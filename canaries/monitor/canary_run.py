@@ -54,7 +54,7 @@ EVENTS_BYTES = 2 << 20
 """The event log is rotated at this size, or at twice that of what still holds; one old file is kept."""
 
 
-class Companion(Protocol):
+class TargetObserver(Protocol):
     """The interface for setting up, observing and cleaning up the cluster or endpoints that canaries monitor."""
 
     def prepare(self, table: str) -> Sequence[Endpoint]:
@@ -97,14 +97,14 @@ class MonitorTarget:
     credentials: Credentials
     launcher: Launcher
     plan: Plan
-    companion: Callable[[CanaryRun], Companion]
+    observer: Callable[[CanaryRun], TargetObserver]
     each: str = ZONE
     """What the endpoints' names stand for: ``zone``, or ``endpoint`` if each is a database of its own."""
     registered: Callable[[], AbstractContextManager[Use | None]] = nullcontext
     """Makes this process known as a user of a cluster, for other commands to see."""
     routers: RouterMetrics = NO_ROUTERS
     findings: Sequence[FindingRule] = ()
-    """The alarms on what its companion finds."""
+    """The alarms on what its observer finds."""
 
     @property
     def label(self) -> str:

@@ -87,7 +87,7 @@ def endpoints_watched(
         credentials=keys.credentials() if keys else Credentials("", "", ""),
         launcher=on_this_host,
         plan=msgspec.structs.replace(plan, region=keys.region if keys else "", extra=plan.extra | {"watched": name}),
-        companion=partial(EndpointTables, keys=keys, keep=keep_table, say=say, operations=operations),
+        observer=partial(EndpointTables, keys=keys, keep=keep_table, say=say, operations=operations),
     )
 
 

@@ -13,7 +13,7 @@ from canaries.alarms.findings import FindingRule
 from canaries.model.host import Host
 from canaries.monitor.alarm_facts import AlarmFacts
 from canaries.monitor.excuses import Excuses, explains
-from canaries.monitor.vantage import Vantage
+from canaries.monitor.mode import Mode
 
 AFTERMATH_S: Final = 120.0
 """For so long after a silence, a source's alarm that has begun in it may still be about it."""
@@ -28,7 +28,7 @@ class Holding:
     board: AlarmBoard
     facts: AlarmFacts
     excuses: Excuses
-    vantage: Vantage
+    mode: Mode
     host: Host
     firing: Mapping[str, AlarmChange]
     held: Collection[str]
@@ -36,14 +36,14 @@ class Holding:
     def is_held(self, change: AlarmChange) -> bool:
         """Whether an alarm that has not paged is to wait."""
         rule = change.rule
-        if self.vantage.leaves_to_others(rule.name):
+        if self.mode.leaves_to_others(rule.name):
             return True
         # What has recovered while it was held has nothing to tell.
         return self._is_excused(rule) or (rule.name in self.held and self.facts.is_recovering(rule))
 
     def is_muted(self, change: AlarmChange) -> bool:
         """Whether an alarm that has paged is to remind nobody."""
-        return self.vantage.leaves_to_others(change.name) or bool(self.excuses.active and self._is_excused(change.rule))
+        return self.mode.leaves_to_others(change.name) or bool(self.excuses.active and self._is_excused(change.rule))
 
     def _is_excused(self, rule: Rule) -> bool:
         topic = self.facts.topic(rule)

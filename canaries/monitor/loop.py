@@ -43,18 +43,18 @@ from canaries.model.timing import window_for
 from canaries.monitor.accounts import Accounts
 from canaries.monitor.announcer import Announcer
 from canaries.monitor.boards import BoardSettings, board_of
-from canaries.monitor.canary_run import CanaryRun, Companion, unfinished
+from canaries.monitor.canary_run import CanaryRun, TargetObserver, unfinished
 from canaries.monitor.display import (
     LONG_S,
 )
 from canaries.monitor.excuses import Excuses, planned_periods
+from canaries.monitor.mode import Mode, Surroundings
 from canaries.monitor.overview import Overview
 from canaries.monitor.practice import Disturbances
 from canaries.monitor.publisher import Publisher
 from canaries.monitor.standing import StandingWriter
 from canaries.monitor.team import Team
 from canaries.monitor.terminal import Terminal
-from canaries.monitor.vantage import Surroundings, Vantage
 from canaries.monitor.watchlist import Watchlist
 from canaries.notify.labelling import NOTIFY_FILE_REFUSED
 from canaries.notify.notices import Present
@@ -87,7 +87,7 @@ class MonitorLoop:
     def __init__(
         self,
         fleet: CanaryFleet,
-        companion: Companion,
+        observer: TargetObserver,
         canary_run: CanaryRun,
         series: Series,
         window_s: float,
@@ -97,14 +97,14 @@ class MonitorLoop:
         overview: Overview | None = None,
         console: Console | None = None,
         faults_of: Callable[[Path], Sequence[str]] = lambda targets: (),
-        vantage: Vantage | None = None,
+        mode: Mode | None = None,
     ) -> None:
         self.fleet = fleet
-        self.companion = companion
+        self.observer = observer
         self.canary_run = canary_run
         self.series = series
         self.overview = overview
-        self.vantage = vantage or Vantage()
+        self.mode = mode or Mode()
         self.operations = probing.operations
         self.host = canary_run.host
         self.changes: deque[AlarmChange] = deque(maxlen=CHANGES_MAX)
@@ -133,12 +133,12 @@ class MonitorLoop:
             self._excuses,
             self._disturbances,
             self.trouble,
-            self.vantage,
+            self.mode,
             calm_of(canary_run),
             self.terminal.print,
         )
         self._standing = StandingWriter(canary_run, self._announcer)
-        self.vantage.begin(
+        self.mode.begin(
             Surroundings(canary_run, fleet, series, self._incidents, self._excuses, self.note, self.trouble)
         )
         self._files: list[EditedFile] = list(REFUSED) if canary_run.receivers else ["watch file"]
@@ -211,7 +211,7 @@ class MonitorLoop:
             for one in reversed(incidents)
             if one.cleared is not None and one.name in self.board.built_in
         }
-        self.vantage.resume(sorted(self.canary_run.firing), firing)
+        self.mode.resume(sorted(self.canary_run.firing), firing)
         seen = [at for at in (self.series.watched_until, last_failure(self.canary_run.run.canaries)) if at]
         # The clock may have been set before or after these were stored.
         zeros = {booted, *(event["wall"] - event["boot"] for event in logged.values())}
@@ -223,7 +223,7 @@ class MonitorLoop:
     def _adopt(self, watchlist: Watchlist, earlier: AlarmBoard | None) -> None:
         """Set up the alarms for the endpoints that are watched now."""
         self._as_written = watchlist
-        view = self.vantage.view(watchlist)
+        view = self.mode.view(watchlist)
         endpoints, entries, watchlist, grace_s = view
         entries |= {one.az: replace(entries[one.az], is_job=one.is_job, service=one.service) for one in endpoints}
         self.watchlist = watchlist
@@ -235,19 +235,19 @@ class MonitorLoop:
             begin_s=self.host.now_s(),
             grace_s=grace_s,
             judged=self._keep,
-            others=self.vantage.alarms,
+            others=self.mode.alarms,
             earlier=earlier,
         )
         assert self.board.watchdog is not None
         self.watchdog = self.board.watchdog
-        self.vantage.adopt(self.board, view)
+        self.mode.adopt(self.board, view)
         sent = {endpoint.az: endpoint.probed_with(self.operations) for endpoint in endpoints}
         self.meter.watch(self.board.zones, {az: sent[az] for az in self.board.services})
         self.meter.jobs = self.board.jobs
         self.trouble.keep_only(entries)
         self.accounts.watched = entries
         self._team.targets = {entry.targets for entry in watchlist.entries if entry.targets}
-        if self._team.targets and self.vantage.has_last_word:
+        if self._team.targets and self.mode.has_last_word:
             self.canary_run.backlog.write(partial(announce, home(), self.canary_run.run.path))
         sources = self.board.sources.sources
         self._excuses.watch(
@@ -360,7 +360,7 @@ class MonitorLoop:
     def look(self) -> None:
         """Process the probes recorded since the last call."""
         now_s = self.host.now_s()  # first: a pause after reading must not close a window whose probes are still unread
-        probes = self.vantage.probes(now_s)
+        probes = self.mode.probes(now_s)
         is_review = now_s >= self._review_at
         if is_review:
             self._review_at = now_s + REVIEW_S
@@ -369,14 +369,14 @@ class MonitorLoop:
         for probe in probes:
             if probe.endpoint_az in self._excuses.entries:  # else a reload has just removed it
                 self._take(probe, booted + probe.boot)
-        self.companion.look(probes)
+        self.observer.look(probes)
         self.terminal.log_silence(self.board)
         self._hear_canaries(now_s)
         self._hear_sources(now_s, booted)
         self._announce(self.board.tick(now_s))
         if now_s >= self._uptime_at:
             self._uptime_at = now_s + min(self._settings.window_s, UPTIME_S)
-            self.vantage.keep_uptime(now_s - self.board.grace_s)
+            self.mode.keep_uptime(now_s - self.board.grace_s)
         if is_review:
             self._review(now_s)
         self.terminal.log_window(self.board)
@@ -399,7 +399,7 @@ class MonitorLoop:
         self.good += probe.good
         counts = not self._excuses.is_in_maintenance(probe.endpoint_az, sent)
         self.board.take(probe, counts=counts)
-        self.vantage.take(probe, counts=counts)
+        self.mode.take(probe, counts=counts)
         self.meter.take(probe)
         self.trouble.take(probe)
         if self.overview is not None:
@@ -414,7 +414,7 @@ class MonitorLoop:
         delivered = self.overview.look(now_s, booted, in_maintenance) if self.overview else []
         for fed in delivered:
             name = fed.customers.source
-            self.vantage.read(fed.customers)
+            self.mode.read(fed.customers)
             self._publisher.take_reading(fed.customers)
             self._standing.take(fed.customers)
             self.terminal.log_reading(fed)
@@ -436,14 +436,14 @@ class MonitorLoop:
     def _update_excuses(self, now: float) -> None:
         before, known = self._excuses.quiet, set(self._excuses.periods)
         planned = planned_periods(self.watchlist, now)
-        self._excuses.update([*planned, *self._team.silences, *self.vantage.quiet_periods()], now)
+        self._excuses.update([*planned, *self._team.silences, *self.mode.quiet_periods()], now)
         for period in self._excuses.periods:
             if period not in known:
                 when = f"from {moment(period.begin)} to {moment(period.end)}"
                 self.note(f"{period.kind} for {shortened(period.endpoints)} {when}")
         if ended := before - self._excuses.quiet:
             self.note(f"alarms of {shortened(sorted(ended))} page again")
-        self._disturbances.take(self._team.leases, {"": self.companion.faults(), **self._team.faults}, now)
+        self._disturbances.take(self._team.leases, {"": self.observer.faults(), **self._team.faults}, now)
 
     def _review(self, now_s: float) -> None:
         backlog, why = self.canary_run.backlog, "the canaries record again"
@@ -458,7 +458,7 @@ class MonitorLoop:
         if verdict := self._stalling.verdict(now_s):
             self._announce(self.watchdog.report(STALLED, verdict[0], now_s, verdict[1]))
         acknowledged = self._announcer.incidents.acknowledged_alarms()
-        self._announce(self.vantage.review(list(self._announcer.firing.values()), acknowledged, now_s))
+        self._announce(self.mode.review(list(self._announcer.firing.values()), acknowledged, now_s))
         for source in self._announcer.accept(self._team.actions, now_s):
             assert self.overview is not None
             self.overview.keep_usual(source, all_days=True)
@@ -477,7 +477,7 @@ class MonitorLoop:
             self.reload(self._as_written)
         if self.board.findings.alarms:
             of_rounds = rounds.findings(self._team.rounds, self.host.wall_of(now_s), now_s)
-            self._announce(self.board.findings.take({**self.companion.findings(now_s), **of_rounds}, now_s))
+            self._announce(self.board.findings.take({**self.observer.findings(now_s), **of_rounds}, now_s))
 
     def _publish(self, now_s: float) -> None:
         sources = tuple(source.entry for source in self._settings.sources)
@@ -512,16 +512,16 @@ class MonitorLoop:
         self.look()
         for window in self.board.windows.unfinished(self.host.now_s()):
             self._keep(window, whole=False)
-        self.vantage.keep_uptime(self.host.now_s())
+        self.mode.keep_uptime(self.host.now_s())
         if self.overview is not None:
             for fed in self.overview.finish(
                 self.host.now_s(), self.host.wall_of(0.0), self._sources_in_maintenance(self.host.wall_s())
             ):
-                self.vantage.read(fed.customers)
+                self.mode.read(fed.customers)
 
     def close(self) -> None:
         self._team.close()
-        self.vantage.close()
+        self.mode.close()
         self._announcer.revise_courses(with_recoveries=True)
         self._publisher.close()
         self.canary_run.backlog.write(self._incidents.close)

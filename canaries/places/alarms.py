@@ -9,7 +9,7 @@ from blackstart._shared.phrases import shortened, span
 from canaries.alarms.evaluation import AlarmChange, Rule
 from canaries.alarms.watchdog import SILENT, SwitchedAlarm
 from canaries.model.catalog import Severity
-from canaries.places.roll import Place
+from canaries.places.membership import Place
 
 MONITOR_SILENT: Final = "blackstart-monitor-silent"
 PLACE_SILENT: Final = "blackstart-place-silent"

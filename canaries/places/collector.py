@@ -15,8 +15,8 @@ from canaries.history.timekeeper import INTERVALS_MAX
 from canaries.model.config import CANARY
 from canaries.places.alarms import DISAGREES, SILENT_S, Complaint, complaints_of
 from canaries.places.inbox import JUDGING_S, Arrival
+from canaries.places.membership import Findings, Place, merged, urls_of
 from canaries.places.report import Description, Reading
-from canaries.places.roll import Findings, Place, merged, urls_of
 from canaries.places.voting import Tally, Voting, needed_of
 from reports.rundir.probes import Probe
 

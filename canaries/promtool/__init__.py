@@ -2,5 +2,5 @@
 
 No PromQL is evaluated. :mod:`~canaries.promtool.file` is what a user writes, :mod:`~canaries.promtool.origin` finds our
 rules again in what was exported, :mod:`~canaries.promtool.scraped` makes windows of the series, and
-:mod:`~canaries.promtool.trial` plays them. Whatever the two programs could judge differently is refused by name.
+:mod:`~canaries.promtool.rule_tests` plays them. Whatever the two programs could judge differently is refused by name.
 """

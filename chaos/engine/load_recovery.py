@@ -19,8 +19,8 @@ from reports.judges.harm.baseline import (
     WHOLE_LOAD,
     Baselines,
     Request,
+    RequestCounts,
     Requests,
-    Tally,
     baselines_with_later_routes,
 )
 from reports.judges.harm.chance import TIMES_USUAL
@@ -128,7 +128,7 @@ class RecoveryWatch:
         self._lines |= new
         waiting = overdue + sum(line["skipped"] for line in new.values())
         requests = self._requests_in(list(new.values()))
-        self._recovery.add(self._recovery.second_of(at), requests, of_no_route=Tally(waiting, slow=waiting))
+        self._recovery.add(self._recovery.second_of(at), requests, of_no_route=RequestCounts(waiting, slow=waiting))
         if lines:
             self._held_up = {route for route, backlog in _backlogs_in(lines) if backlog.is_unusual(self._usual_wait_s)}
         self.until = at + 1

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from blackstart._shared.home import write_private
-from blackstart._shared.masking.places import credentials_in
+from blackstart._shared.masking.by_position import credentials_in
 from blackstart._shared.phrases import counted
 from blackstart.capabilities import Clients, Kill, Power, Program
 from blackstart.change import Change, Lease, Step, step
@@ -51,7 +51,7 @@ BACK_OFF_S = 330.0
 PLACES = "pods.json"
 
 
-class Place(NamedTuple):
+class PodLocation(NamedTuple):
     """The pod that a node is at present, and its Kubernetes node."""
 
     uid: str
@@ -79,7 +79,7 @@ class Pods(Clients, Orchestrated):
             stored = json.loads(self._file.read_bytes())
         except FileNotFoundError:
             stored = {name: (node.settings["uid"], node.settings["host"]) for name, node in self.nodes.items()}
-        self._places = {name: Place(*fields) for name, fields in stored.items()}
+        self._places = {name: PodLocation(*fields) for name, fields in stored.items()}
 
     def pod(self, node: str) -> Pod | None:
         try:
@@ -94,7 +94,7 @@ class Pods(Clients, Orchestrated):
             successor = self._successor(node, pods)
             if successor is None:
                 return pod
-            self._places[node] = Place(successor.uid, successor.host)
+            self._places[node] = PodLocation(successor.uid, successor.host)
             with suppress(FileNotFoundError):  # a plan has no directory
                 write_private(self._file, json.dumps(self._places).encode(), durable=False)
             return successor

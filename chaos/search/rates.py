@@ -12,14 +12,14 @@ MISS = 0.05
 BISECTIONS = 40
 
 
-class Tally(NamedTuple):
+class Recurrence(NamedTuple):
     """How many plays of one schedule have shown a violation."""
 
     failed: int = 0
     played: int = 0
 
-    def plus(self, *, has_failed: bool) -> Tally:
-        return Tally(self.failed + has_failed, self.played + 1)
+    def plus(self, *, has_failed: bool) -> Recurrence:
+        return Recurrence(self.failed + has_failed, self.played + 1)
 
     @property
     def hope(self) -> float:
@@ -32,7 +32,7 @@ class Tally(NamedTuple):
         return (self.failed + 1) / (self.played + 2)
 
 
-def fisher_p(with_faults: Tally, without: Tally) -> float:
+def fisher_p(with_faults: Recurrence, without: Recurrence) -> float:
     """Fisher's one-sided exact test: the chance of so many failures with faults, if faults made no difference."""
     failed = with_faults.failed + without.failed
     as_extreme = range(with_faults.failed, failed + 1)
@@ -40,12 +40,12 @@ def fisher_p(with_faults: Tally, without: Tally) -> float:
     return ways / math.comb(with_faults.played + without.played, failed)
 
 
-def is_significant(with_faults: Tally, without: Tally) -> bool:
+def is_significant(with_faults: Recurrence, without: Recurrence) -> bool:
     return fisher_p(with_faults, without) <= SIGNIFICANCE
 
 
 @cache
-def lower_bound(tally: Tally) -> float:
+def lower_bound(tally: Recurrence) -> float:
     """The one-sided 95 % confidence bound of the rate (Clopper and Pearson, 1934), for a tally with a failure."""
     low, high = 0.0, 1.0
     for _ in range(BISECTIONS):
@@ -57,12 +57,12 @@ def lower_bound(tally: Tally) -> float:
     return low
 
 
-def _chance_of_at_least(tally: Tally, rate: float) -> float:
+def _chance_of_at_least(tally: Recurrence, rate: float) -> float:
     counts = range(tally.failed, tally.played + 1)
     return sum(math.comb(tally.played, count) * rate**count * (1 - rate) ** (tally.played - count) for count in counts)
 
 
-def repeats_for(tally: Tally) -> int | None:
+def repeats_for(tally: Recurrence) -> int | None:
     """The fewest plays of which one fails with a chance of 95 %, at the rate's lower bound. None without a failure."""
     if not tally.failed:
         return None

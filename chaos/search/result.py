@@ -11,7 +11,7 @@ import msgspec
 from blackstart._shared.phrases import counted, listed, sentence, shortened, span
 from blackstart.claims import Claim, Stop, Word, as_id, decide
 from blackstart.nodes import NodeRef
-from chaos.search.rates import Tally, fisher_p
+from chaos.search.rates import Recurrence, fisher_p
 
 Cause = Literal["faults", "no-fault", "not-established"]
 PAIRS_MIN = 5
@@ -167,12 +167,12 @@ class Violation(msgspec.Struct, kw_only=True):
     """The digests of the candidates that have passed."""
 
     @property
-    def with_faults(self) -> Tally:
-        return Tally(self.failed, self.played)
+    def with_faults(self) -> Recurrence:
+        return Recurrence(self.failed, self.played)
 
     @property
-    def without_faults(self) -> Tally:
-        return Tally(self.failed_without, self.played_without)
+    def without_faults(self) -> Recurrence:
+        return Recurrence(self.failed_without, self.played_without)
 
     def happened_without_faults(self, run: str) -> None:
         """Its control may still show that the faults make it likelier."""

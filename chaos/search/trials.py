@@ -7,7 +7,7 @@ from typing import NamedTuple, Protocol
 
 from blackstart._shared.phrases import span
 from chaos.search.player import has_injected, violations_in
-from chaos.search.rates import Tally
+from chaos.search.rates import Recurrence
 from chaos.search.result import Violation
 from chaos.search.schedules import Schedule, in_words
 from reports.rundir import Verdict
@@ -60,14 +60,14 @@ class Trials:
         self.violation = violation
         self.say = say
         self._limit_s = limit_s
-        self._tallies: dict[str, Tally] = {}
+        self._tallies: dict[str, Recurrence] = {}
         self._failures: dict[str, Failure] = {}
 
     def has_time(self, share: float = 1.0) -> bool:
         return self.violation.shrinking_s < share * self._limit_s
 
-    def tally(self, schedule: Schedule) -> Tally:
-        return self._tallies.get(self.replayer.digest(schedule), Tally())
+    def tally(self, schedule: Schedule) -> Recurrence:
+        return self._tallies.get(self.replayer.digest(schedule), Recurrence())
 
     def latest_failure(self, schedule: Schedule) -> Failure:
         return self._failures[self.replayer.digest(schedule)]
@@ -79,7 +79,7 @@ class Trials:
     def attempt(self, schedule: Schedule, step: str) -> Failure | None:
         """Play a candidate. None unless the violation recurs in a play that has injected a fault."""
         digest = self.replayer.digest(schedule)
-        tally = self._tallies.get(digest, Tally())
+        tally = self._tallies.get(digest, Recurrence())
         trial = self._conclusive(schedule, step, is_shifted=tally.played > 0)
         has_failed = trial is not None and self.recurs_in(trial)
         self._tallies[digest] = tally.plus(has_failed=has_failed)

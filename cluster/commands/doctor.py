@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 
 from chaos.commands.deployer import Diagnosis
-from cluster.runtime import ON_MACHINES, runtime_of_kind, trial
+from cluster.runtime import ON_MACHINES, runtime_of_kind, smoke
 
 
 def runtimes() -> Iterator[Diagnosis]:
@@ -15,7 +15,7 @@ def runtimes() -> Iterator[Diagnosis]:
     usable = []
     for kind in ON_MACHINES:
         runtime = runtime_of_kind(kind)
-        missing = runtime.missing() or trial.attempt(runtime, note)
+        missing = runtime.missing() or smoke.attempt(runtime, note)
         if missing is None:
             usable.append(kind)
         yield Diagnosis(f"runtime {kind}", missing is None, missing or "usable", needed=False)

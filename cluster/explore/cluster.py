@@ -13,15 +13,15 @@ from cluster.core.formats import NEWEST, OLDEST
 from cluster.core.paxos.configuration import Member
 from cluster.core.paxos.quorum import Quorum
 from cluster.core.transactions import ENSURE_LEDGER, LEDGER
-from cluster.explore.companions import backups, budgets
-from cluster.explore.companions.api import ApiWorkload
-from cluster.explore.companions.regions import SecondRegion, joined
-from cluster.explore.companions.scrub_rate import ScrubRate
-from cluster.explore.companions.secrecy import Secrecy
-from cluster.explore.companions.streams import Streaming
 from cluster.explore.database import ITEM_BYTES, TABLE, VOTERS, ExploringClient, SimulatedDatabase, is_whole
 from cluster.explore.expiry import SETTING, Expiring
 from cluster.explore.scenario import Scenario
+from cluster.explore.side_loads import backups, budgets
+from cluster.explore.side_loads.api import ApiWorkload
+from cluster.explore.side_loads.regions import SecondRegion, joined
+from cluster.explore.side_loads.scrub_rate import ScrubRate
+from cluster.explore.side_loads.secrecy import Secrecy
+from cluster.explore.side_loads.streams import Streaming
 from cluster.gameday.plants import Planted
 from cluster.node.config import LeaseTiming, Limits, NodeConfig, Peer, ScrubConfig, SlownessConfig
 from cluster.node.control.catalog import SYSTEM_GROUP, Catalog

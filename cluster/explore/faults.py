@@ -23,8 +23,8 @@ from chaos.faults.fields import TABLE
 from chaos.nemesis.nemesis import Nemesis, PreparedFault
 from chaos.search.result import Coverage, struck
 from cluster.explore.cluster import ExploredCluster
-from cluster.explore.companions.triggers import Armed, Triggers
 from cluster.explore.scenario import HIT, LEADER, Action, Skipped
+from cluster.explore.side_loads.triggers import Armed, Triggers
 from cluster.gameday.machines.simulated import SimulatedMachine
 from cluster.sim.simulation import ConditionNotMet
 

@@ -15,8 +15,8 @@ import msgspec
 
 from chaos.faults.node.disk_full import MIB
 from chaos.faults.registry import faults
-from cluster.explore.companions import backups, regions
 from cluster.explore.scenario import ARCHIVE, LEADER, Action, Scenario
+from cluster.explore.side_loads import backups, regions
 from cluster.explore.subjects import balancing, encryption, endurance, interference, releases, splits
 
 COUNTS: Final = {0: 15, 1: 25, 2: 25, 3: 20, 5: 12, 9: 3}

@@ -171,7 +171,7 @@ def cluster_target(cluster: Cluster) -> MonitorTarget:
             nodes=[NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack) for n in cluster.nodes.values()],
             checks=[],
         ),
-        companion=partial(ClusterObserver, cluster),
+        observer=partial(ClusterObserver, cluster),
         registered=partial(Use, cluster.state_dir, "canaries"),
         routers=_router_metrics(cluster, zones),
         findings=(*rules_of(node.role for node in cluster.nodes.values()), *scrub_watch.RULES, shift.RULE),

@@ -18,7 +18,7 @@ every later :meth:`Wal.sync` raises :class:`DiskFailed`, and nothing more become
 life of the node to find out, which reads the log from the disk.
 
 A segment is needed for votes until every group has been *restated* in a later one. The host does that group by group,
-each when its log is short, so that a new segment costs nothing. The log remembers the :class:`Place` of each entry,
+each when its log is short, so that a new segment costs nothing. The log remembers the :class:`Extent` of each entry,
 by which :mod:`cluster.store.history` finds it after it has left memory.
 """
 
@@ -59,7 +59,7 @@ async def _inline(function: Callable[..., Any], *args: Any) -> Any:
     return function(*args)
 
 
-class Place(NamedTuple):
+class Extent(NamedTuple):
     """The batch that holds a group's entries from slot ``first`` up to the ``first`` of its next place."""
 
     first: int
@@ -68,7 +68,7 @@ class Place(NamedTuple):
     length: int
 
 
-def _first_of(place: Place) -> int:
+def _first_of(place: Extent) -> int:
     return place.first
 
 
@@ -87,7 +87,7 @@ class _Chain:
         """Whether it has records that are not written yet."""
         self.slot_min = NO_SLOT
         """The lowest slot among those."""
-        self.places: list[Place] = []
+        self.places: list[Extent] = []
         self.stated_in = 0
         """The number of the segment from which on its records restore it; 0 before it is restated in this life."""
         if not 0 < len(self.name) <= GROUP_BYTES_MAX:
@@ -323,11 +323,11 @@ class Wal:
             places = chain.places
             while places and places[-1].first >= chain.slot_min:  # an entry replaces those from its slot on
                 places.pop()
-            places.append(Place(chain.slot_min, segment.number, offset, end - offset))
+            places.append(Extent(chain.slot_min, segment.number, offset, end - offset))
             chain.slot_min = NO_SLOT
         self._touched.clear()
 
-    def take_places(self, group: str, first: int, last: int) -> list[Place]:
+    def take_places(self, group: str, first: int, last: int) -> list[Extent]:
         """Where a group's durable entries ``first .. last`` are. Those up to ``last`` cannot be asked for again."""
         places = self._chains[group].places
         begin, end = bisect_right(places, first, key=_first_of) - 1, bisect_right(places, last, key=_first_of)

@@ -62,7 +62,7 @@ def _scrub(verdict: Verdict) -> ScrubResult:
     if not comparisons:
         gaps.append("no replicas were compared")
     outcome, clauses = _outcome(verdict, members, gaps)
-    tally = corruption.Tally.of(verdict.damage)
+    tally = corruption.DamageCounts.of(verdict.damage)
     # An empty ledger may be one that was lost.
     if verdict.damage or outcome == "passed":
         clauses.append(tally.in_words())

@@ -12,7 +12,7 @@ from blackstart._shared.phrases import capitalised, counted, every, listed, trun
 from blackstart.claims import Claim, as_id
 from blackstart.excuses import Excuse
 from reports.judges.checkers import application_writes
-from reports.judges.checkers.corruption import Tally
+from reports.judges.checkers.corruption import DamageCounts
 from reports.judges.checkers.registry import checks
 from reports.judges.expectations import STEADY_STATE
 from reports.judges.lost_writes import known_lost
@@ -76,7 +76,7 @@ def _pass(verdict: Verdict, plan: Plan) -> str:
     outcome = _main_proof(verdict)
     settings = _settings(circumstances(None, verdict), verdict, plan)
     candidates = [*(_joined(outcome, setting) for setting in settings), outcome]
-    tally = Tally.of(verdict.damage)
+    tally = DamageCounts.of(verdict.damage)
     if tally.damaged and not plan.foreign:  # only our database says what it has found
         candidates = [f"{candidate}; {tally.briefly()}" for candidate in candidates] + candidates
     return fitting(*candidates)

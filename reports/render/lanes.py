@@ -116,7 +116,7 @@ class Timeline(NamedTuple):
     """Given if it shows the time of the whole run, so that the replay can mark its moment."""
 
 
-class Place(NamedTuple):
+class Footprint(NamedTuple):
     """The stretch of a row that a bar takes together with its label. ``side`` is where the label stands."""
 
     left: float
@@ -155,7 +155,7 @@ def packed(name: str, kind: str, bars: Sequence[Bar], note: str = "") -> list[La
     rows = _rows([_place(bar) for bar in bars])
     if len(rows) > ROWS_MAX:
         unlabelled = [bar._replace(label="", tip=bar.tip or bar.label) for bar in bars]
-        rows = _rows([Place(bar.left, bar.right, bar) for bar in unlabelled])
+        rows = _rows([Footprint(bar.left, bar.right, bar) for bar in unlabelled])
     first, *others = [_with_captions(row) for row in rows[:ROWS_MAX]]
     for row in rows[ROWS_MAX:]:
         others[-1] += [place.bar for place in row]
@@ -167,18 +167,18 @@ def _labels(row: Sequence[Bar]) -> str:
     return " · ".join(bar.label for bar in row if bar.label)
 
 
-def _place(bar: Bar) -> Place:
+def _place(bar: Bar) -> Footprint:
     label_width = min(LETTER * len(bar.label) + LABEL_PADDING, LABEL_WIDTH_MAX)
     if label_width <= bar.width:
-        return Place(bar.left, bar.right, bar)
+        return Footprint(bar.left, bar.right, bar)
     if bar.right + label_width <= 100:
-        return Place(bar.left, bar.right + label_width, bar, "after")
-    return Place(bar.left - label_width, bar.right, bar, "before")
+        return Footprint(bar.left, bar.right + label_width, bar, "after")
+    return Footprint(bar.left - label_width, bar.right, bar, "before")
 
 
-def _rows(places: Sequence[Place]) -> list[list[Place]]:
+def _rows(places: Sequence[Footprint]) -> list[list[Footprint]]:
     """Each goes into the first row that has room for it."""
-    rows: list[list[Place]] = []
+    rows: list[list[Footprint]] = []
     for place in sorted(places):
         row = next((row for row in rows if row[-1].right + GAP <= place.left), None)
         if row is None:
@@ -188,7 +188,7 @@ def _rows(places: Sequence[Place]) -> list[list[Place]]:
     return rows
 
 
-def _with_captions(row: Sequence[Place]) -> list[Bar]:
+def _with_captions(row: Sequence[Footprint]) -> list[Bar]:
     """The bars of a row. A label beside its bar is a bar of its own, which reaches up to the next one."""
     bars = []
     limits = [*(place.left for place in row[1:]), 100.0]

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from markupsafe import Markup
 
 from blackstart._shared.phrases import capitalised, counted, seconds
-from reports.judges.checkers.corruption import Tally
+from reports.judges.checkers.corruption import DamageCounts
 from reports.render.layout import Section, html
 from reports.render.run import ReportedRun
 from reports.rundir import DamageEntry
@@ -44,7 +44,7 @@ def section(run: ReportedRun) -> Iterator[Section]:
         return
     heading, drawing = f"Faults damaged {counted(len(entries), 'place')} on disks", ""
     if not run.plan.foreign:  # only our database says what it has found
-        heading = capitalised(Tally.of(entries).in_words())
+        heading = capitalised(DamageCounts.of(entries).in_words())
         drawing = figure(entries, run.evidence.seconds)
     body = html("sections/corruption", rows=rows(entries), drawing=Markup(drawing), is_observed=not run.plan.foreign)
     yield Section("corruption", "Corruption", heading, body)

@@ -107,7 +107,7 @@ def test_the_core_is_pure() -> None:
 
 def test_what_is_simulated_runs_in_one_order_everywhere() -> None:
     simulated = sources(
-        "cluster/core", "cluster/node", "cluster/sim", "cluster/explore/companions", "cluster/gameday/simulated"
+        "cluster/core", "cluster/node", "cluster/sim", "cluster/explore/side_loads", "cluster/gameday/simulated"
     )
     assert {str(path): bad for path in simulated if (bad := order_dependent(path.read_text()))} == {}
 

@@ -40,7 +40,7 @@ class Gap(NamedTuple):
     until: int | None
 
 
-class Place(NamedTuple):
+class Bookmark(NamedTuple):
     """Where a follower is. ``since_ns`` is a time before which no file that is yet to be found was last changed."""
 
     since_ns: int
@@ -50,9 +50,9 @@ class Place(NamedTuple):
 
 
 class Follower:
-    """Reads the log at ``path`` from a :class:`Place`, or from its present end."""
+    """Reads the log at ``path`` from a :class:`Bookmark`, or from its present end."""
 
-    def __init__(self, path: Path, place: Place | None = None) -> None:
+    def __init__(self, path: Path, place: Bookmark | None = None) -> None:
         self._path = path
         self._rotated_name = _rotated_names_of(path)
         self._live: LogFile | None = None
@@ -72,12 +72,12 @@ class Follower:
             self._look()
 
     @property
-    def place(self) -> Place:
+    def place(self) -> Bookmark:
         """The place after the lines that were yielded so far."""
         # A file of which nothing was read has no content to be recognized by, so it must be found anew.
         unread_ns = [file.opened_as.st_mtime_ns for file in self._rotated() if not file.mark.offset]
         marks = [file.mark for file in self._files if file.mark.offset]
-        return Place(min([self._since_ns, *unread_ns]), self._lost + marks, list(self._finished), list(self._gaps))
+        return Bookmark(min([self._since_ns, *unread_ns]), self._lost + marks, list(self._finished), list(self._gaps))
 
     @property
     def has_backlog(self) -> bool:

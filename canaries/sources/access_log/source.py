@@ -29,7 +29,7 @@ from canaries.model.counts import (
 from canaries.model.timing import COARSE_S, block_of
 from canaries.sources.access_log.cancels import Cancels
 from canaries.sources.access_log.containers import Containers, ContainersPlace, filters_of
-from canaries.sources.access_log.follower import Follower, Place
+from canaries.sources.access_log.follower import Bookmark, Follower
 from canaries.sources.access_log.lines import (
     GAVE_UP,
     PROBES_AGENT,
@@ -82,7 +82,7 @@ _PRESENT: Final = math.inf
 class _Position(NamedTuple):
     """What a restart must remember."""
 
-    place: Place | ContainersPlace
+    place: Bookmark | ContainersPlace
     shows_probes: bool
     unprobed_since: float | None
 
@@ -312,10 +312,10 @@ def _exists(status: int, outcome: _Outcome) -> bool:
     return status not in _MOVED if outcome == "ok" else outcome in _FAILURES or outcome == "cancelled"
 
 
-def _followed(log: str, place: Place | ContainersPlace | None) -> Follower | Containers:
+def _followed(log: str, place: Bookmark | ContainersPlace | None) -> Follower | Containers:
     if filters_of(log):
         return Containers(log, place if isinstance(place, ContainersPlace) else None)
-    return Follower(Path(log).expanduser(), place if isinstance(place, Place) else None)
+    return Follower(Path(log).expanduser(), place if isinstance(place, Bookmark) else None)
 
 
 def _begin_of(span: Span) -> float:

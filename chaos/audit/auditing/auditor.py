@@ -126,7 +126,7 @@ class Auditor:
                 examined.was_lengthened |= further.purpose == "more writes"
                 if further.purpose == "checked writes":
                     examined.was_replayed_for_writes = True
-                    self._runner.spoil()  # as after a limit on logins
+                    self._runner.mark_dirty()  # as after a limit on logins
                 wait_s = self._full_wait_s if further.purpose == "recovery" else self._first_wait_s
                 plays += self._play(further.experiment, wait_s(further.experiment))
                 self._confirm_suspects(plays)
@@ -202,11 +202,11 @@ class Auditor:
     def _examine_alerts(self, experiment: Experiment) -> None:
         """Play an experiment on the project's alerts, on a new copy: Prometheus would remember earlier faults."""
         if not self._runner.is_fresh:
-            self._runner.spoil()
+            self._runner.mark_dirty()
         self.repair()
         with self._turns.take():
             seen = self._runner.play(experiment, AFTER_S)
-        self._runner.spoil()
+        self._runner.mark_dirty()
         with self._turns.result:
             finding = add_grade(self._result, experiment, seen, is_required=self.requires_alerts)
         if finding is not None:
@@ -219,7 +219,7 @@ class Auditor:
             self.repair(experiment)
         with self._turns.take(Quiet.THROUGHOUT if experiment == SURGE_EXPERIMENT else Quiet.NEVER):
             examination = examine(self._runner, experiment, self._recovery_s)
-        self._runner.spoil()
+        self._runner.mark_dirty()
         with self._turns.result:
             if examination.outcome is not None:
                 examination.outcome.seconds = round(boot_s() - began, 1)
@@ -232,14 +232,14 @@ class Auditor:
             self._found(finding)
 
     def repair(self, experiment: Experiment | None = None) -> bool:
-        """Replace the copy if a play has spoilt more of it than ``experiment`` can do without. True if it has."""
+        """Replace the copy if a play has dirtied more of it than ``experiment`` can do without. True if it has."""
         needs_everything = experiment is not None and not experiment.uses_client(self._layout)
         with self._turns.take():
-            if self._unverified and needs_everything and not self._runner.is_spoilt:
+            if self._unverified and needs_everything and not self._runner.is_dirty:
                 self._unverified = False
                 if not self._runner.works():
-                    self._runner.spoil()
-            if not self._runner.is_spoilt:
+                    self._runner.mark_dirty()
+            if not self._runner.is_dirty:
                 return False
             self._unverified = False
             self._runner.make_usable()
@@ -328,7 +328,7 @@ class Auditor:
             if doubts_clones:
                 self._runner.origin.give_up()
             if attempt > 0 or follows_writes or (doubts_clones and seen.is_first):
-                self._runner.spoil()
+                self._runner.mark_dirty()
             if not self._has_time():
                 break
             self._runner.sandbox.say(f"this run of {experiment.name} proved nothing: {analysis.trouble}")
@@ -382,8 +382,8 @@ class Auditor:
             analysis = self._analyse(experiment, self._runner.play(experiment, recovery_s, set_busy=set_busy))
         if analysis.suspects:
             self._runner.add_log_files(analysis.seen)
-        if analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.spoils_the_copy):
-            self._runner.spoil()
+        if analysis.seen.has_left_a_fault or (not analysis.trouble and analysis.dirties_the_copy):
+            self._runner.mark_dirty()
         self._unverified |= experiment.writes
         return analysis
 
@@ -426,7 +426,7 @@ class Auditor:
         except Exception as error:  # each driver has its own
             return f"Trying {listed(safe)} failed: {self._runner.sandbox.project.redact(str(error))}"
         finally:
-            self._runner.spoil()  # it no longer has the user's settings
+            self._runner.mark_dirty()  # it no longer has the user's settings
         again = self._analyse(experiment, self._runner.play(experiment, self._recovery_s))
         if again.seen.writes is None:
             return f"The run with {listed(safe)} proved nothing."

@@ -22,7 +22,7 @@ from reports.judges.audit import Untested
 
 
 def examine(runner: Runner, experiment: Experiment, recovery_s: float) -> Examination:
-    """The copy is spoilt afterwards."""
+    """The copy is dirty afterwards."""
     try:
         if experiment == SURGE_EXPERIMENT:
             return of_surge(*surge.play(runner))

@@ -46,7 +46,7 @@ class Result(NamedTuple):
 
 
 def play(runner: Runner) -> Result:
-    """Raises :class:`Deviation` if nothing can be said. The copy is spoilt afterwards."""
+    """Raises :class:`Deviation` if nothing can be said. The copy is dirty afterwards."""
     sandbox, layout = runner.sandbox, runner.layout
     measured = capacity.measure(sandbox, layout.traffic)
     plan, seen, ending = _overload(runner, measured)

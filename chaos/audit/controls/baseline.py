@@ -67,7 +67,7 @@ def try_restart(runner: Runner) -> list[Gap]:
         if seen.journey is not None and seen.journey.result == "ok":
             return []
         runner.origin.give_up()
-    runner.spoil()
+    runner.mark_dirty()
     runner.layout.callers_and_caches = ()
     why = seen.trouble if seen.journey is None else seen.journey.why
     return [Gap("caches", f"even without a fault, {why}")]

@@ -39,7 +39,7 @@ class Writes(NamedTuple):
 
 
 def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
-    """Play the control of one group of volumes, on a fresh copy. That is spoilt afterwards."""
+    """Play the control of one group of volumes, on a fresh copy. That is dirty afterwards."""
     began_s, traffic = boot_s(), runner.layout.traffic
     control = _play(runner, places, "to see whether the journeys notice", is_patient=False)
     is_unnoticed = control.trouble or len(control.noticed_by) < len(traffic.journeys)
@@ -53,7 +53,7 @@ def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
 def _play(runner: Runner, places: Sequence[Place], why: str, *, is_patient: bool) -> Control:
     control = Control(volumes=list(places))
     runner.make_fresh()
-    runner.spoil()
+    runner.mark_dirty()
     runner.sandbox.say(f"making {volumes_in_words(places)} lose data, {why}")
     try:
         _Planting(runner, control, ControlWriter(runner, is_patient=is_patient)).play()

@@ -38,7 +38,7 @@ from chaos.audit.planning.series import BASELINE
 from chaos.audit.playing.runner import Runner
 from loadgen import urls
 from loadgen.clients.base import Usage
-from reports.judges.harm.baseline import SUFFERERS_MIN, Request, Tally, are_stray
+from reports.judges.harm.baseline import SUFFERERS_MIN, Request, RequestCounts, are_stray
 from reports.rundir.clock import boot_s
 
 LONGER_BASELINE_S = 30.0
@@ -324,7 +324,7 @@ class Discovery:
 
 def _works(requests: Sequence[Request]) -> bool:
     failed = len(errors_of(requests))
-    return failed < len(requests) and are_stray(Tally(len(requests), failed))
+    return failed < len(requests) and are_stray(RequestCounts(len(requests), failed))
 
 
 def _why_unwell(baseline: Observation) -> str:

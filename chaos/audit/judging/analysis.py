@@ -229,7 +229,7 @@ class Analysis:
         return all(name in self._routes and self._routes[name].times_out() for name in routes)
 
     @property
-    def spoils_the_copy(self) -> bool:
+    def dirties_the_copy(self) -> bool:
         seen, stored = self.seen, self.seen.stored
         # The id of a lost write may be given out again, while a cache still has the old item.
         has_lost_writes = self._may_have_lost_writes() or bool(stored.lost_at_stop)

@@ -20,8 +20,8 @@ from reports.judges.harm.baseline import (
     WHOLE_LOAD,
     Baselines,
     Request,
+    RequestCounts,
     Requests,
-    Tally,
     between,
     percentile_s,
     total_of,
@@ -116,7 +116,7 @@ class Ending:
         """The requests that show how a route has ended."""
         return latest_requests(self.requests.get(route, ()), self.since_s, self.until_s)
 
-    def latest_tally(self, routes: Sequence[str]) -> Tally:
+    def latest_tally(self, routes: Sequence[str]) -> RequestCounts:
         assert self.baselines is not None
         return total_of(self.baselines.tallies({route: self.latest(route) for route in routes}).values())
 

@@ -19,7 +19,7 @@ from chaos.audit.model.layout import Store
 from chaos.audit.planning.effects import LIMITS
 from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
-from reports.judges.harm.baseline import Tally
+from reports.judges.harm.baseline import RequestCounts
 from reports.judges.harm.course import State
 
 QUIET_MACHINE = "run it again on a quiet machine"
@@ -143,7 +143,7 @@ def ruling_on_waiting(waiting: Waiting, *, can_hang: bool) -> Ruling:
     return COUNTS
 
 
-def ruling_on_errors_without_a_cache(failures: Tally) -> Ruling:
+def ruling_on_errors_without_a_cache(failures: RequestCounts) -> Ruling:
     if failures.failed > LIMITS.failing_share * failures.requests:
         return COUNTS
     return Ruling(Effect.PASSES, Excuse.RARE_ERRORS)

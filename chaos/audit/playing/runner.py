@@ -87,7 +87,7 @@ class Runner:
         self.is_fresh = False
         """Whether the copy was restarted, and nothing has been played on it since."""
         self.is_clone = False
-        self.is_spoilt = False
+        self.is_dirty = False
         """Whether it must be started afresh before anything more is played."""
         self._log_files: LogFiles | None = None
 
@@ -116,7 +116,7 @@ class Runner:
     def keep_template(self) -> None:
         """Stop the copy, which has been started and set up, and have all fresh starts begin with its data."""
         self.sandbox.say("keeping the copy's disks, to start clones from them")
-        self.spoil()
+        self.mark_dirty()
         try:
             self.origin.take_from(self.sandbox, self._waves)
         except (HostError, RuntimeFailed) as error:  # such as a lack of space
@@ -130,7 +130,7 @@ class Runner:
             self.keep_template()
         if not self._start_clone(commands):
             self._start_from_nothing(commands)
-        self.is_fresh, self.is_spoilt = True, False
+        self.is_fresh, self.is_dirty = True, False
         self.times.fresh_starts_s.append(boot_s() - began_s)
 
     def _start_from_nothing(self, commands: Mapping[str, Sequence[str]] | None) -> None:
@@ -178,19 +178,19 @@ class Runner:
         self.origin.give_up()
         self.sandbox.say(self.sandbox.project.redact(f"clones do not work, so each copy starts from nothing: {why}"))
 
-    def spoil(self) -> None:
-        self.is_fresh, self.is_spoilt = False, True
+    def mark_dirty(self) -> None:
+        self.is_fresh, self.is_dirty = False, True
 
     def make_usable(self) -> None:
-        """Start the copy afresh if it is spoilt."""
-        if self.is_spoilt:
+        """Start the copy afresh if it is dirty."""
+        if self.is_dirty:
             self.sandbox.say("starting the copy afresh")
             self.restart()
 
     def make_fresh(self) -> None:
         """Start the copy afresh, unless nothing has been played on it."""
         if not self.is_fresh:
-            self.spoil()
+            self.mark_dirty()
         self.make_usable()
 
     # Looking at the copy.

@@ -11,7 +11,7 @@ from chaos.audit.copy.container import each_container
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.load.requesting import orders_for
 from chaos.audit.model.layout import Traffic
-from reports.judges.harm.baseline import Tally, are_stray
+from reports.judges.harm.baseline import RequestCounts, are_stray
 from reports.rundir.clock import boot_s
 
 USERS = (1, 2, 4, 8, 16, 32, 64)
@@ -84,7 +84,7 @@ def _closed_loop(sandbox: Sandbox, traffic: Traffic, users: int) -> Step:
     errors: list[str] = []
 
     def is_failing() -> bool:
-        return not are_stray(Tally(len(ended_s), len(errors)))
+        return not are_stray(RequestCounts(len(ended_s), len(errors)))
 
     def user(_: int) -> float:
         while not is_failing() and (boot_s() < began_s + STEP_S or len(ended_s) < 2 * len(traffic.urls)):

@@ -81,7 +81,7 @@ class Request(NamedTuple):
         return subject
 
 
-class Place(NamedTuple):
+class SearchTarget(NamedTuple):
     """The environment and the target file with which a search plays."""
 
     environment: Environment
@@ -154,7 +154,7 @@ def _refuse_contradictions(request: Request) -> None:
 
 
 @contextmanager
-def _place(request: Request, directory: Path) -> Iterator[Place]:
+def _place(request: Request, directory: Path) -> Iterator[SearchTarget]:
     if request.targets is None:
         with _discovered(request, directory) as place:
             yield place
@@ -163,7 +163,7 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     if request.in_place:
         targets = _checked(file.load(path, Variables(os.environ, settings(request.values))), path)
         with weighted() if request.cpu_weight else nullcontext():
-            yield Place(TargetFileEnvironment(path, _reset_of(targets, request)), path, targets)
+            yield SearchTarget(TargetFileEnvironment(path, _reset_of(targets, request)), path, targets)
         return
     try:
         targets = _checked(targets_on("copy", path, request.values), path)
@@ -175,7 +175,7 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     assert targets.load is not None
     if not targets.load.journey:
         with subject.environment(path, request.values) as environment:
-            yield Place(environment, path, targets)
+            yield SearchTarget(environment, path, targets)
         return
     traffic = journeys_as_in(targets, path.parent, subject.project)
     with (
@@ -184,11 +184,11 @@ def _place(request: Request, directory: Path) -> Iterator[Place]:
     ):
         runner.make_fresh()
         known = claims_of_controls(controls.played) + gaps_of_a_search(controls.gaps)
-        yield Place(CopyEnvironment(runner, path), path, targets, known)
+        yield SearchTarget(CopyEnvironment(runner, path), path, targets, known)
 
 
 @contextmanager
-def _discovered(request: Request, directory: Path) -> Iterator[Place]:
+def _discovered(request: Request, directory: Path) -> Iterator[SearchTarget]:
     """A private copy, with a target file that is written for it unless the search has one."""
     subject = request.subject()
     traffic, _ = subject.traffic(None, None, None, request.journeys, None, None)
@@ -208,7 +208,7 @@ def _discovered(request: Request, directory: Path) -> Iterator[Place]:
         targets = _checked(targets_on("copy", path), path)
         hooks = [Gap(part.id, part.why) for part in subject.left_out if part.are_hooks]
         known = claims_of_controls(controls.played) + gaps_of_a_search([*gaps, *controls.gaps, *hooks])
-        yield Place(CopyEnvironment(runner, path), path, targets, known)
+        yield SearchTarget(CopyEnvironment(runner, path), path, targets, known)
 
 
 def _checked(targets: file.TargetFile, path: Path) -> file.TargetFile:
@@ -244,7 +244,7 @@ def _record_for(request: Request, targets: Path, earlier: Record | None) -> Reco
     return msgspec.structs.replace(earlier, verdict="interrupted", why="", claims=[])  # until it has ended again
 
 
-def _show(record: Record, request: Request, place: Place, directory: Path, out: Console) -> None:
+def _show(record: Record, request: Request, place: SearchTarget, directory: Path, out: Console) -> None:
     lines, violation, starts_afresh = list(record.lines()), record.violation, place.environment.starts_afresh
     if violation is not None:
         why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"
@@ -255,7 +255,7 @@ def _show(record: Record, request: Request, place: Place, directory: Path, out: 
     show_result(record.verdict, lines, out, wraps=False)
 
 
-def _command_for(violation: Violation, request: Request, place: Place) -> str:
+def _command_for(violation: Violation, request: Request, place: SearchTarget) -> str:
     command = ["blackstart", "run", violation.playbook, "--targets", str(place.path)]
     values = [value for value in request.values if value.partition("=")[0] not in KNOWN.variables]  # no secrets
     options = {"set": values, "profile": request.profiles, "skip": request.skipped, "allow": request.allowed}

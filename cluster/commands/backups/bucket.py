@@ -15,7 +15,7 @@ from chaos.commands.progress import working
 from cluster.api import transfers
 from cluster.api.tables import ACCOUNT
 from cluster.commands.backups.client import ApiClient, RegionOption, tell
-from cluster.commands.backups.places import cluster_bucket, user_files
+from cluster.commands.backups.locations import cluster_bucket, user_files
 from cluster.commands.ownership import attach, attach_to_change
 from cluster.core.errors import ApiError
 

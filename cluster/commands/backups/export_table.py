@@ -25,7 +25,7 @@ from cluster.commands.backups.client import (
     tell,
     when,
 )
-from cluster.commands.backups.places import BUCKET, ClusterBucket, UserFiles, staging, user_files
+from cluster.commands.backups.locations import BUCKET, ClusterBucket, UserFiles, staging, user_files
 from cluster.commands.ownership import attach_to_change
 from cluster.wire.item_files.found import EXTRA
 

@@ -20,7 +20,7 @@ from cluster.admin.item_sources import FORMATS, valid_items
 from cluster.admin.tables import Tables
 from cluster.api import create_table
 from cluster.commands.backups.client import ApiClient, ApiRefused, Json, RegionOption, tell
-from cluster.commands.backups.places import BUCKET, staging, user_files
+from cluster.commands.backups.locations import BUCKET, staging, user_files
 from cluster.commands.ownership import attach_to_change
 from cluster.core.errors import ApiError
 from cluster.wire.item_files.reading import JSON, FileFormat

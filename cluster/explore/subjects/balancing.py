@@ -1,4 +1,4 @@
-"""Adds nodes during a run, and checks that all moves end (:mod:`cluster.explore.companions.budgets` causes
+"""Adds nodes during a run, and checks that all moves end (:mod:`cluster.explore.side_loads.budgets` causes
 more)."""
 
 from __future__ import annotations

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from cluster.api import OPERATIONS
 from cluster.explore.cluster import ExploredCluster
-from cluster.explore.companions.secrecy import Secrecy
 from cluster.explore.database import TABLE
 from cluster.explore.faults import ExploredFaults
 from cluster.explore.scenario import IDENTITY, Action, Scenario, Skipped
+from cluster.explore.side_loads.secrecy import Secrecy
 from cluster.node.rpc import RpcError
 from loadgen.dynamodb.schema import CUSTOMER_KEY
 

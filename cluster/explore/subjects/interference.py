@@ -10,10 +10,10 @@ from typing import Any, Final
 
 import msgspec
 
-from cluster.explore.companions.router_calls import ANSWER_S, RouterCalls
 from cluster.explore.database import ITEM_BYTES, TABLE
 from cluster.explore.faults import ExploredFaults
 from cluster.explore.scenario import Action, Scenario
+from cluster.explore.side_loads.router_calls import ANSWER_S, RouterCalls
 from loadgen.dynamodb.plan import PlannedOperation, key_name
 from loadgen.dynamodb.translate import body_of
 

@@ -20,8 +20,8 @@ from cluster import topology as topologies
 from cluster.core.placement import REPLICAS
 from cluster.gameday.actions.surge import KIND as SURGE
 from cluster.gameday.locustfile import source as locustfiles
-from cluster.gameday.planning.places import misplaced
 from cluster.gameday.planning.regions import check_regions
+from cluster.gameday.planning.selectors import misplaced
 from cluster.gameday.planning.unmet import unmet
 from cluster.runtime.base import Cluster
 from cluster.topology import Topology

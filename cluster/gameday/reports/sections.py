@@ -15,7 +15,7 @@ from cluster.gameday.reports.admission_chart import admission
 from cluster.gameday.reports.deployments import stories
 from cluster.gameday.reports.global_table import costs
 from cluster.gameday.reports.scrubbed import scrubbed
-from reports.judges.checkers.corruption import Tally
+from reports.judges.checkers.corruption import DamageCounts
 from reports.judges.system_report import Sections, SystemReport
 from reports.render import layout
 from reports.render.charts import Axis
@@ -111,6 +111,6 @@ def _scrub(report: SystemReport, verdict: Verdict) -> Iterator[Section]:
         return
     differing = sum(any(cell.tone == "failed" for cell in (*row.cells, row.archive)) for row in scrub.rows)
     heading = f"the last scrub found a difference in {differing or 'none'} of {counted(len(scrub.rows), 'partition')}"
-    if repaired := Tally.of(verdict.damage).repaired:
+    if repaired := DamageCounts.of(verdict.damage).repaired:
         heading = f"after {counted(repaired, 'repair')}, {heading}"
     yield Section("scrub", "Scrub", capitalised(heading), _html("scrub", scrub=scrub), always_open=bool(differing))

@@ -39,7 +39,7 @@ class Seen(NamedTuple):
     is_bad: bool
 
 
-class Tally(NamedTuple):
+class ProbeCounts(NamedTuple):
     sent: int
     failed: int
     bad: int
@@ -57,9 +57,9 @@ class Tally(NamedTuple):
 class Sight(NamedTuple):
     """A zone's probes in the last step, in the one before, and in all that is remembered."""
 
-    last: Tally
-    before: Tally
-    remembered: Tally
+    last: ProbeCounts
+    before: ProbeCounts
+    remembered: ProbeCounts
 
     @property
     def is_troubled(self) -> bool:
@@ -92,8 +92,8 @@ class Probes:
         return Sight(*map(_tally, (*steps, own)))
 
 
-def _tally(seen: Sequence[Seen]) -> Tally:
-    return Tally(len(seen), sum(one.has_failed for one in seen), sum(one.is_bad for one in seen))
+def _tally(seen: Sequence[Seen]) -> ProbeCounts:
+    return ProbeCounts(len(seen), sum(one.has_failed for one in seen), sum(one.is_bad for one in seen))
 
 
 def decide(shift: Shift, probes: Probes, now_s: float) -> Shift:
@@ -147,7 +147,7 @@ def _is_clearly_worst(own: Sight, others: Sequence[Sight]) -> bool:
     return probability_of(own.remembered.bad, sum(tally.bad for tally in everybody), fair_share) < CHANCE
 
 
-def _can_take_over(other: Tally, own: Tally) -> bool:
+def _can_take_over(other: ProbeCounts, own: ProbeCounts) -> bool:
     """It may be slow for the partitions that the bad zone still leads."""
     return other.sent > 0 and other.failed < other.sent * TROUBLE / 2 and other.share <= own.share / 2
 

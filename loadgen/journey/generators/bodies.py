@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from loadgen.journey.generators.cautions import PRIVILEGE
 from loadgen.journey.generators.logins import PASSWORD
-from loadgen.journey.generators.places import Steps
+from loadgen.journey.generators.positions import Steps
 from loadgen.journey.generators.specification import Missing, Specification
 from loadgen.journey.templates import literal
 
@@ -35,7 +35,7 @@ _BY_FORMAT = {
 Schema = Mapping[str, Any]
 
 
-class Place(NamedTuple):
+class TextField(NamedTuple):
     """A text field in the body of a generated write request that can carry the journey's unique value."""
 
     steps: Steps
@@ -144,7 +144,7 @@ class Body:
             if not field.get("readOnly"):
                 yield str(name), field
 
-    def _places(self, schema: Schema, value: Any, steps: Steps) -> Iterator[Place]:
+    def _places(self, schema: Schema, value: Any, steps: Steps) -> Iterator[TextField]:
         if isinstance(value, list) and value:
             yield from self._places(self.flat(schema.get("items", {})), value[0], (*steps, 0))
         if not isinstance(value, dict):
@@ -155,10 +155,10 @@ class Body:
             if isinstance(value.get(name), dict | list):
                 yield from self._places(field, value[name], (*steps, name))
             elif _takes_value(name, field, value.get(name)):
-                yield Place((*steps, name), name in value)
+                yield TextField((*steps, name), name in value)
         takes_any_field = schema.get("additionalProperties", not fields and not value) in (True, {})
         if takes_any_field and type_of(schema) == "object":
-            yield Place((*steps, "note"), is_present=False, is_described=False)
+            yield TextField((*steps, "note"), is_present=False, is_described=False)
 
 
 def flat(specification: Specification, written: Any, outer: tuple[int, ...] = ()) -> Schema:
@@ -221,7 +221,7 @@ def _matches(pattern: str) -> bool:
         return False
 
 
-def _rank(place: Place) -> tuple[bool, bool, bool, bool, int]:
+def _rank(place: TextField) -> tuple[bool, bool, bool, bool, int]:
     """Free text is the least likely to be validated, or to refer to something else."""
     name = str(place.steps[-1]).lower()
     is_free = name.endswith(_FREE_TEXTS) or name.removesuffix("s").endswith(_FREE_TEXTS)

@@ -18,7 +18,7 @@ from loadgen.journey.generators.draft import GENERATED, Document, Draft
 from loadgen.journey.generators.logins import access_token_in, find_login, further_steps
 from loadgen.journey.generators.lookups import download_of, download_of_upload, lookups_of
 from loadgen.journey.generators.other_writes import name_of, other_writes, reads_another
-from loadgen.journey.generators.places import json_path, leaves
+from loadgen.journey.generators.positions import json_path, leaves
 from loadgen.journey.generators.recording import Exchange, Recording
 from loadgen.journey.generators.tracing import LOGIN_HOST, Tracer, is_basic
 from loadgen.journey.session import LOGIN_PAGE, REDIRECTS

@@ -11,7 +11,7 @@ from loadgen.journey.file import METHODS
 from loadgen.journey.generators.bodies import Body, Schema, flat, type_of
 from loadgen.journey.generators.cautions import caution_for
 from loadgen.journey.generators.draft import GENERATED, Document, Draft
-from loadgen.journey.generators.places import field_names, json_path
+from loadgen.journey.generators.positions import field_names, json_path
 from loadgen.journey.generators.specification import Malformed, Missing, Operation, Specification
 from loadgen.journey.templates import literal
 

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from loadgen.journey.generators.login_paths import names_a_password
-from loadgen.journey.generators.places import Steps, leaves
+from loadgen.journey.generators.positions import Steps, leaves
 from loadgen.journey.generators.recording import Exchange
 
 PASSWORD = re.compile(

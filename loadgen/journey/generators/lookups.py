@@ -10,7 +10,7 @@ from typing import NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
 from loadgen.journey.generators.draft import Document
-from loadgen.journey.generators.places import DISTINCTIVE, ID_IN_TEXT, capture_of, is_id, items_of, json_path, leaves
+from loadgen.journey.generators.positions import DISTINCTIVE, ID_IN_TEXT, capture_of, is_id, items_of, json_path, leaves
 from loadgen.journey.generators.recording import Exchange
 from loadgen.journey.generators.tracing import Tracer, upload_name
 from loadgen.journey.templates import literal

@@ -19,7 +19,7 @@ import msgspec
 
 from blackstart._shared.documents.problems import DocumentError
 from loadgen.journey.answers import Answer
-from loadgen.journey.generators.places import leaves
+from loadgen.journey.generators.positions import leaves
 
 FILE_BYTES_MAX = 200 << 20
 ENTRIES_MAX = 20_000

@@ -26,7 +26,7 @@ from loadgen.journey.generators.logins import (
     access_token_in,
     is_called_login,
 )
-from loadgen.journey.generators.places import DEPTH_MAX, DISTINCTIVE, ID_IN_TEXT, capture_of, is_id, leaves, named
+from loadgen.journey.generators.positions import DEPTH_MAX, DISTINCTIVE, ID_IN_TEXT, capture_of, is_id, leaves, named
 from loadgen.journey.generators.recording import Exchange, Fields
 from loadgen.journey.templates import literal
 

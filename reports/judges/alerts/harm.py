@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from reports.judges.harm.baseline import WHOLE_LOAD, Baselines, Request, Requests, Tally, between, total_of
+from reports.judges.harm.baseline import WHOLE_LOAD, Baselines, Request, RequestCounts, Requests, between, total_of
 from reports.judges.harm.history import requests_by_route
 from reports.rundir import Operation
 from reports.rundir.verdict import Harm, RouteImpact
@@ -29,11 +29,11 @@ class HarmMeter:
         }
         self._baselines = Baselines.of(before)
 
-    def tally(self, begin_s: float, end_s: float) -> Tally:
+    def tally(self, begin_s: float, end_s: float) -> RequestCounts:
         """That of the requests which were sent within a period."""
         return total_of(self._baselines.tallies(between(self._requests, begin_s, end_s)).values())
 
-    def by_second(self) -> list[tuple[int, Tally]]:
+    def by_second(self) -> list[tuple[int, RequestCounts]]:
         """The tally of each second in which requests were sent."""
         seconds: defaultdict[int, defaultdict[str, list[Request]]] = defaultdict(lambda: defaultdict(list))
         for route, sent in self._requests.items():

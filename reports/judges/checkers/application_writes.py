@@ -73,7 +73,7 @@ class Case(NamedTuple):
 
 
 @dataclass
-class Tally:
+class WriteCounts:
     """The counts, anomalies and doubts from the operations of one journey, or of one class of Locust users."""
 
     acknowledged: int = 0
@@ -186,7 +186,7 @@ def why_unproven(operations: Sequence[Operation]) -> str:
     return _why_unproven(operations, _tallies(operations))
 
 
-def _why_unproven(operations: Sequence[Operation], tallies: Mapping[str, Tally]) -> str:
+def _why_unproven(operations: Sequence[Operation], tallies: Mapping[str, WriteCounts]) -> str:
     if not any(tally.acknowledged for tally in tallies.values()):
         return "no write was acknowledged"
     for source, tally in tallies.items():
@@ -204,7 +204,7 @@ def _is_control(operation: Operation) -> bool:
     return operation.table == JOURNEYS and operation.key[-10:].startswith("0")
 
 
-def _tallies(operations: Sequence[Operation], restores: Sequence[Strike] = ()) -> dict[str, Tally]:
+def _tallies(operations: Sequence[Operation], restores: Sequence[Strike] = ()) -> dict[str, WriteCounts]:
     was_read_again = any(is_past_caches(operation) and not _is_control(operation) for operation in operations)
     by_value: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -220,7 +220,7 @@ def _tallies(operations: Sequence[Operation], restores: Sequence[Strike] = ()) -
     for source, histories in by_source.items():
         is_update = _terms(histories[0].write.value).get("updates", False)
         # The miss of an update is recorded only if its read has shown another value.
-        tallies[source] = Tally(was_seen_at_last=is_update)
+        tallies[source] = WriteCounts(was_seen_at_last=is_update)
         for history in with_replacements(histories) if is_update else histories:
             _add(tallies[source], history, was_read_again, restores)
     return tallies
@@ -238,7 +238,7 @@ def _without_misses_while_starting(operations: Sequence[Operation]) -> list[Oper
     return kept
 
 
-def _add(tally: Tally, history: ValueHistory, was_read_again: bool, restores: Sequence[Strike]) -> None:
+def _add(tally: WriteCounts, history: ValueHistory, was_read_again: bool, restores: Sequence[Strike]) -> None:
     write, operations, is_replaced = history
     terms = _terms(write.value)
     calls = [_call(number, operation, was_read_again, is_replaced) for number, operation in enumerate(operations)]
@@ -324,7 +324,7 @@ def _call(number: int, operation: Operation, was_read_again: bool, is_replaced: 
     return Call(number, number, number, function, value, *times, operation.outcome, operation.key, is_final)
 
 
-def _doubts(tally: Tally, disbelieved: int) -> Iterator[str]:
+def _doubts(tally: WriteCounts, disbelieved: int) -> Iterator[str]:
     cause = f" (the last error: {tally.last_error})" if tally.last_error else ""
     if unread := tally.doubts.total():
         yield f"{counted(unread, 'acknowledged write has', 'acknowledged writes have')} no final read{cause}"

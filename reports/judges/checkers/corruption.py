@@ -17,7 +17,7 @@ from reports.rundir import CheckResult, DamageEntry, Finding, RunDir, read_ledge
 NAME = "corruption"
 
 
-class Tally(NamedTuple):
+class DamageCounts(NamedTuple):
     """How many places on disks were damaged, and what became of them. All summaries of the ledger use these counts.
 
     Free space holds no data, so it is not part of ``damaged``.
@@ -30,7 +30,7 @@ class Tally(NamedTuple):
     in_free_space: int
 
     @classmethod
-    def of(cls, entries: Sequence[DamageEntry]) -> Tally:
+    def of(cls, entries: Sequence[DamageEntry]) -> DamageCounts:
         damaged = [entry for entry in entries if entry.live is not False]
         found = [entry for entry in damaged if entry.found_s is not None]
         repaired = sum(entry.repaired_s is not None for entry in found)
@@ -73,7 +73,7 @@ def check(entries: list[DamageEntry], *, planned: bool, faults: Sequence[str] = 
     gone = [entry for entry in live if entry.gone_s is not None]
     missed = [entry for entry in live if entry.found_s is None and entry.gone_s is None]
     found = len(live) - len(gone) - len(missed)
-    tally = Tally.of(entries).in_words()
+    tally = DamageCounts.of(entries).in_words()
 
     findings = [_finding(entry, "was never found") for entry in missed]
     for entry in live:

@@ -45,7 +45,7 @@ Requests = Mapping[str, Sequence[Request]]
 """By route, in the order of sending."""
 
 
-class Tally(NamedTuple):
+class RequestCounts(NamedTuple):
     """A number of requests, and how many of them failed, or succeeded but were slow."""
 
     requests: int = 0
@@ -56,12 +56,12 @@ class Tally(NamedTuple):
     def sufferers(self) -> int:
         return self.failed + self.slow
 
-    def plus(self, other: Tally) -> Tally:
-        return Tally(self.requests + other.requests, self.failed + other.failed, self.slow + other.slow)
+    def plus(self, other: RequestCounts) -> RequestCounts:
+        return RequestCounts(self.requests + other.requests, self.failed + other.failed, self.slow + other.slow)
 
 
-def total_of(tallies: Iterable[Tally]) -> Tally:
-    return Tally(*map(sum, zip(*tallies, strict=True)))
+def total_of(tallies: Iterable[RequestCounts]) -> RequestCounts:
+    return RequestCounts(*map(sum, zip(*tallies, strict=True)))
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,7 @@ class Baseline:
     successes: int = 0
     median_s: float = 0.0
     p99_s: float = 0.0
-    errors: Tally = field(default_factory=Tally)
+    errors: RequestCounts = field(default_factory=RequestCounts)
     """The requests that show how often it fails anyway. For a route with stray errors, those of all such routes."""
 
     @property
@@ -90,7 +90,7 @@ class Baseline:
     def suffers(self, request: Request) -> bool:
         return bool(request.error) or request.took_s > self.slow_s
 
-    def tally(self, requests: Iterable[Request]) -> Tally:
+    def tally(self, requests: Iterable[Request]) -> RequestCounts:
         count = failed = slow = 0
         slow_s = self.slow_s
         for request in requests:
@@ -99,9 +99,9 @@ class Baseline:
                 failed += request.times
             elif request.took_s > slow_s:
                 slow += request.times
-        return Tally(count, failed, slow)
+        return RequestCounts(count, failed, slow)
 
-    def is_harm(self, tally: Tally) -> bool:
+    def is_harm(self, tally: RequestCounts) -> bool:
         usual = self.tolerated_share * tally.requests
         if tally.failed >= SUFFERERS_MIN + usual and not self._may_be_chance(tally):
             return True
@@ -109,12 +109,12 @@ class Baseline:
             return False
         return tally.sufferers >= SUFFERERS_MIN + usual + SLOW_SHARE * tally.requests
 
-    def explains(self, tally: Tally) -> bool:
+    def explains(self, tally: RequestCounts) -> bool:
         """Whether as many requests would have failed, or been slow, without any fault."""
         has_usual_errors = tally.failed <= math.ceil(self.tolerated_share * tally.requests)
         return has_usual_errors and tally.slow <= SLOW_SHARE * tally.requests
 
-    def _may_be_chance(self, tally: Tally) -> bool:
+    def _may_be_chance(self, tally: RequestCounts) -> bool:
         """Among forty routes with stray errors, one has three in a row now and then."""
         if not self.errors.failed:
             return False
@@ -156,7 +156,7 @@ class Baselines:
     def suffers(self, route: str, request: Request) -> bool:
         return route not in self.broken and self.of_route(route).suffers(request)
 
-    def tallies(self, requests: Requests) -> dict[str, Tally]:
+    def tallies(self, requests: Requests) -> dict[str, RequestCounts]:
         """By route, without the broken ones."""
         return {name: self.of_route(name).tally(sent) for name, sent in requests.items() if name not in self.broken}
 
@@ -178,7 +178,7 @@ def baselines_with_later_routes(before: Requests, later: Requests) -> Baselines:
     return Baselines.of(requests)
 
 
-def are_stray(errors: Tally) -> bool:
+def are_stray(errors: RequestCounts) -> bool:
     """Whether a route's failures without a fault are so few that it still counts as working."""
     return errors.failed < SUFFERERS_MIN or errors.failed <= STRAY_SHARE * errors.requests
 
@@ -199,7 +199,7 @@ def percentile_s(requests: Iterable[Request], share: float) -> float:
     return 0.0
 
 
-def _baseline_of(requests: Sequence[Request], errors: Tally, p99_of_all_s: float = 0.0) -> Baseline:
+def _baseline_of(requests: Sequence[Request], errors: RequestCounts, p99_of_all_s: float = 0.0) -> Baseline:
     good = [request for request in requests if not request.error]
     successes = sum(request.times for request in good)
     p99_s = percentile_s(good, 0.99)
@@ -220,10 +220,10 @@ def _outages_in(requests: Iterable[Request]) -> set[int]:
     return {second for second, count in failed.items() if count >= max(SUFFERERS_MIN, OUTAGE_SHARE * sent[second])}
 
 
-def _errors_of(requests: Sequence[Request], outages_of_all: set[int]) -> Tally:
+def _errors_of(requests: Sequence[Request], outages_of_all: set[int]) -> RequestCounts:
     """Outages are left out, unless there is nothing else. If they counted as usual, a short one before the fault would
     raise the bar so high that no later failures were harm."""
     outages = outages_of_all | _outages_in(requests)
     ordinary = [request for request in requests if math.floor(request.sent_s) not in outages] or requests
     failed = sum(request.times for request in ordinary if request.error)
-    return Tally(sum(request.times for request in ordinary), failed)
+    return RequestCounts(sum(request.times for request in ordinary), failed)

@@ -7,7 +7,7 @@ from collections import deque
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
-from reports.judges.harm.baseline import Baseline, Tally
+from reports.judges.harm.baseline import Baseline, RequestCounts
 
 LOOK_BACK_S: Final = 30
 """Requests that suffer further apart do not add up to harm."""
@@ -35,7 +35,7 @@ class Second(NamedTuple):
     """The requests of one second."""
 
     at: int
-    tally: Tally
+    tally: RequestCounts
 
 
 class Course:
@@ -53,7 +53,7 @@ class Course:
         self._calm_s = calm_s
         self._seconds: deque[Second] = deque(maxlen=LOOK_BACK_S)
         """The latest ones that had requests."""
-        self._calm = Tally()
+        self._calm = RequestCounts()
         """The requests since ``calm_since``."""
         self._spared_min = 0
 
@@ -67,7 +67,7 @@ class Course:
         if self.harm_began is None:
             self.harm_began = self._beginning_of(harmful)
         self.calm_since = second.at + 1
-        self._calm = Tally()
+        self._calm = RequestCounts()
         self._spared_min = self._requests_beyond_luck(self.harm_began)
 
     def state_at(self, now: int) -> State:
@@ -100,7 +100,7 @@ class Course:
             return [last]  # the tail of an outage, however thin
         earliest = max(self.calm_since, last.at + 1 - LOOK_BACK_S)
         harmful: list[Second] = []
-        tally = Tally()
+        tally = RequestCounts()
         for second in reversed(self._seconds):
             if second.at < earliest:
                 break

@@ -8,7 +8,15 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
-from reports.judges.harm.baseline import REQUESTS_MIN, SUFFERERS_MIN, Baselines, Request, Requests, Tally, total_of
+from reports.judges.harm.baseline import (
+    REQUESTS_MIN,
+    SUFFERERS_MIN,
+    Baselines,
+    Request,
+    RequestCounts,
+    Requests,
+    total_of,
+)
 from reports.judges.harm.course import Course, Second, State
 
 SILENCE_S: Final = 5
@@ -119,14 +127,14 @@ class Recovery:
             successes_min = min(SUFFERERS_MIN, baseline.successes)
             self._routes[route] = Course(baseline, 0, successes_min, self._calm_s)
 
-    def add(self, second: int, requests: Requests, of_no_route: Tally | None = None) -> None:
+    def add(self, second: int, requests: Requests, of_no_route: RequestCounts | None = None) -> None:
         """Take the requests of the next second. ``of_no_route`` are further ones whose routes are not known."""
         tallies = self._baselines.tallies(requests)
         for route, tally in tallies.items():
             if tally.requests and route in self._baselines.routes:
                 self.expect(route)
                 self._routes[route].add(Second(second, tally))
-        total = total_of(tallies.values()).plus(of_no_route or Tally())
+        total = total_of(tallies.values()).plus(of_no_route or RequestCounts())
         if total.requests:
             self._whole.add(Second(second, total))
 
@@ -170,7 +178,7 @@ def assess(
             recovery.expect(route)
         for request in sent[len(earlier) :]:
             by_second[recovery.second_of(request.sent_s)][route].append(request)
-    waiting = {recovery.second_of(at_s): Tally(count, slow=count) for at_s, count in (unsent or {}).items()}
+    waiting = {recovery.second_of(at_s): RequestCounts(count, slow=count) for at_s, count in (unsent or {}).items()}
     for second in sorted({*by_second, *waiting}):
         if 0 <= second < now:
             recovery.add(second, by_second[second], waiting.get(second))

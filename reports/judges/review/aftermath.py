@@ -10,8 +10,8 @@ from blackstart._shared.phrases import shortened, span
 from reports.judges.harm.baseline import (
     WHOLE_LOAD,
     Baselines,
+    RequestCounts,
     Requests,
-    Tally,
     baselines_with_later_routes,
     between,
     total_of,
@@ -79,7 +79,7 @@ def _named(assessment: Assessment) -> str:
     return shortened(sorted(assessment.routes_in(assessment.state))) or f"{WHOLE_LOAD} together"
 
 
-def _figures(latest: Tally) -> str:
+def _figures(latest: RequestCounts) -> str:
     if not latest.requests:
         return ""
     return f" Of the last {latest.requests:,} such requests, {latest.failed:,} failed and {latest.slow:,} were slow."

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from reports.judges.drill.account import Account
 from reports.judges.drill.timeline import clock_of
-from reports.judges.harm.baseline import Tally, total_of
+from reports.judges.harm.baseline import RequestCounts, total_of
 from reports.render.layout import html
 
 WIDTH, HEIGHT = 760, 250
@@ -44,7 +44,7 @@ class Label(NamedTuple):
         return "start" if self.x < WIDTH / 2 else "end"
 
 
-def impact_chart(account: Account, seconds: Sequence[tuple[int, Tally]]) -> str:
+def impact_chart(account: Account, seconds: Sequence[tuple[int, RequestCounts]]) -> str:
     """An SVG file. ``seconds`` has the tally of the requests that were sent in each second of the run."""
     moments = account.moments()
     times_s = [wall - account.incident.zero_wall for wall in moments.values()]
@@ -57,7 +57,7 @@ def impact_chart(account: Account, seconds: Sequence[tuple[int, Tally]]) -> str:
         return round(LEFT + (RIGHT - LEFT) * (at_s - begin_s) / max(1.0, end_s - begin_s), 1)
 
     step_s = max(1, math.ceil((end_s - begin_s) / BARS_MAX))
-    periods: defaultdict[int, list[Tally]] = defaultdict(list)
+    periods: defaultdict[int, list[RequestCounts]] = defaultdict(list)
     for second, tally in seconds:
         if begin_s <= second < end_s:
             periods[second - (second - math.ceil(begin_s)) % step_s].append(tally)
@@ -73,7 +73,7 @@ def impact_chart(account: Account, seconds: Sequence[tuple[int, Tally]]) -> str:
     return html("postmortem-chart", width=WIDTH, height=HEIGHT, bottom=BOTTOM, bars=bars, marks=marks, ticks=ticks)
 
 
-def _bars(tally: Tally, x: float, width: float) -> list[Bar]:
+def _bars(tally: RequestCounts, x: float, width: float) -> list[Bar]:
     """The shares of one period's requests, stacked from the bottom."""
     counts = {"failed": tally.failed, "slow": tally.slow, "good": tally.requests - tally.failed - tally.slow}
     bars, y = [], float(BOTTOM)

@@ -52,14 +52,14 @@ class Host(Station):
         super().start(may_write=True)
         reading = [one.az for one in self.fleet.endpoints if len(one.steps) == 1 and one.interval_s > WITHIN_S]
         self._repeats = Repeats(reading)
-        self.reporter = self.vantage.reporter if self.link else self.vantage.own.reporter
+        self.reporter = self.mode.reporter if self.link else self.mode.own.reporter
 
     def send(self, report):
         monitor = self.world.monitor
         if self.is_cut_off or monitor.watch is None:
             raise Unheard("cannot be reached")
         try:
-            return monitor.vantage.inbox.receive(unpacked(packed(report), is_gzipped=True))
+            return monitor.mode.inbox.receive(unpacked(packed(report), is_gzipped=True))
         except (NotJudging, NameTaken):
             raise Unheard("refuses the reports") from None
 
@@ -155,7 +155,7 @@ class World:
 
     def delivered(self):
         """How many slices of each place the monitor has."""
-        return Counter(place for (place,) in select(self.monitor.vantage.journal.path, "SELECT place FROM slices"))
+        return Counter(place for (place,) in select(self.monitor.mode.journal.path, "SELECT place FROM slices"))
 
     def close(self):
         for host in reversed(self.hosts):

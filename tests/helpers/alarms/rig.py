@@ -104,12 +104,12 @@ def canary_rig(
     watched: Any = SimpleNamespace(
         id="c1", name="endpoints", label="it", each=each, plan=Plan(playbook="canaries"), findings=findings
     )
-    companion: Any = SimpleNamespace(look=lambda probes: None, findings=find, faults=tuple)
+    observer: Any = SimpleNamespace(look=lambda probes: None, findings=find, faults=tuple)
     rig = CanaryRig(watched, out, endpoints)
     with closing(Series(rig.run.run.canaries / "series.sqlite")) as series:
         try:
             watchlist = Watchlist(rules=rules, disabled=["cfa-*"] if rules else [], warnings=warnings)
-            rig.watch = MonitorLoop(rig.fleet, companion, rig.run, series, window_s, 0.9, watchlist, probing, overview)
+            rig.watch = MonitorLoop(rig.fleet, observer, rig.run, series, window_s, 0.9, watchlist, probing, overview)
             with closing(rig.watch):
                 yield rig
         finally:

@@ -192,7 +192,7 @@ class Station:
         )
         self._monitor = self._open.enter_context(started(orders, outside))
         self.watch, self.notifier = self._monitor.loop, self._monitor.notifier
-        self.run, self.fleet, self.vantage = self.watch.canary_run, self.watch.fleet, self.watch.vantage
+        self.run, self.fleet, self.mode = self.watch.canary_run, self.watch.fleet, self.watch.mode
         self.records = self.run.run.canaries
         self.host.work()
 

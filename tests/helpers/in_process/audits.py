@@ -85,14 +85,14 @@ def audit_of(experiment, play, accepted=(), layout=LAYOUT, stop=None, turns=None
     return audit_of_series([experiment], play, accepted, layout, stop, turns)
 
 
-def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, turns=None, spoil=lambda: None):
+def audit_of_series(experiments, play, accepted=(), layout=LAYOUT, stop=None, turns=None, mark_dirty=lambda: None):
     project = Project("shop", Path(), {"services": {name: {} for name in layout.services}})
     runner = SimpleNamespace(
         layout=layout,
         timeout_s=10,
         directory=Path(),
-        is_spoilt=False,
-        spoil=spoil,
+        is_dirty=False,
+        mark_dirty=mark_dirty,
         origin=Origin(),
         sandbox=SimpleNamespace(say=lambda text: None, project=project),
         play=lambda *arguments, set_busy=None: play(*arguments),

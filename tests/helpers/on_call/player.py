@@ -250,7 +250,7 @@ class _Machine(Station):
 
     def report(self):
         """A monitor with places and with jobs of its own reports to itself."""
-        place = self.vantage if self.link else getattr(self.vantage, "own", None)
+        place = self.mode if self.link else getattr(self.mode, "own", None)
         if place is not None and not self.is_away:
             place.reporter.report()
 
@@ -259,7 +259,7 @@ class _Machine(Station):
         if self._holding("cut") or monitor.watch is None:
             raise Unheard("cannot be reached")
         try:
-            return monitor.vantage.inbox.receive(unpacked(packed(report), is_gzipped=True))
+            return monitor.mode.inbox.receive(unpacked(packed(report), is_gzipped=True))
         except (NotJudging, NameTaken):
             raise Unheard("refuses the reports") from None
 

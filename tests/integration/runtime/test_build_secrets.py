@@ -10,7 +10,7 @@ import pytest
 from chaos.machines.docker import engine
 from chaos.machines.docker.images import build_settings
 from chaos.machines.docker.images.builder import Images, on_base
-from cluster.runtime import trial
+from cluster.runtime import smoke
 from cluster.runtime.image import node_image
 from tests.helpers.programs import lacks
 
@@ -30,7 +30,7 @@ def test_no_password_stays_in_an_image(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PIP_INDEX_URL", "https://ada:hunter2@index.invalid/simple")
     monkeypatch.setenv("https_proxy", "http://ada:hunter2@proxy.invalid:3128")
     api = engine.connect()
-    trial.import_image(api, BASE)
+    smoke.import_image(api, BASE)
     try:
         Images(api)._build_by(on_base(BASE, node_image()), {"Dockerfile": RECIPE}, TAG)
         left = json.dumps([api.history(TAG), api.inspect_image(TAG)])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.explore.companions.api_model import Key, Row, TableModel, Write, WrongAnswer
+from cluster.explore.side_loads.api_model import Key, Row, TableModel, Write, WrongAnswer
 
 A, B, C, D = KEYS = [("p", number) for number in range(4)]
 ROWS: list[Row] = [(A, "a"), (B, "b"), (C, "c")]

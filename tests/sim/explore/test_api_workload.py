@@ -11,8 +11,8 @@ from cluster.api.operation import ControlOperation
 from cluster.api.selection import Pages
 from cluster.core.capacity.limits import Capacity
 from cluster.core.errors import ApiError, invalid
-from cluster.explore.companions.api import STEPS, ApiWorkload
 from cluster.explore.database import SimulatedDatabase
+from cluster.explore.side_loads.api import STEPS, ApiWorkload
 from cluster.node.process import Node
 from cluster.node.router.dispatch import may_have_happened, unavailable
 from cluster.node.router.transaction_coordinator import ItemAction, TransactionCoordinator

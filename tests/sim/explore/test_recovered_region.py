@@ -3,9 +3,9 @@
 import pytest
 
 from cluster.explore import disaster
-from cluster.explore.companions.regions import PEERS
 from cluster.explore.play import play
 from cluster.explore.scenario import Scenario
+from cluster.explore.side_loads.regions import PEERS
 from cluster.node.storage.restore import Restorer
 
 pytestmark = pytest.mark.long

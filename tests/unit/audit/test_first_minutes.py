@@ -124,6 +124,6 @@ def test_a_hang_names_the_setting_of_a_recognised_caller(image, command, variabl
 
 def test_a_copy_with_a_fault_that_could_not_be_reverted_is_not_played_on_again():
     plays = [Observation(trouble="db has ended, but /dev/loop7 is still mounted", has_left_a_fault=True), seen()]
-    left_when_spoilt = []
-    result = audit_of_series([CRASH], lambda *_: plays.pop(0), spoil=lambda: left_when_spoilt.append(len(plays)))
-    assert (result.verdict, left_when_spoilt) == ("passed", [1])
+    left_when_dirty = []
+    result = audit_of_series([CRASH], lambda *_: plays.pop(0), mark_dirty=lambda: left_when_dirty.append(len(plays)))
+    assert (result.verdict, left_when_dirty) == ("passed", [1])

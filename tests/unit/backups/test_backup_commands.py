@@ -15,7 +15,7 @@ from chaos import cli
 from cluster.admin.tables import Tables
 from cluster.commands.backups.client import ApiClient, moment, when
 from cluster.commands.backups.import_table import define
-from cluster.commands.backups.places import LocalFiles
+from cluster.commands.backups.locations import LocalFiles
 from cluster.serve.seeding import Seed, seed
 from tests.helpers.embedded import client_of, serving
 

@@ -22,7 +22,7 @@ from canaries.notify.notices import Episodes, Message
 from canaries.notify.wording import Wording
 from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, KIND, load, parse
-from canaries.rules.trial import tried
+from canaries.rules.rule_tests import tried
 from chaos.playbook import json_schema
 from reports.judges.checkers import alarms as checker
 from reports.rundir import Probe

@@ -171,16 +171,16 @@ def test_only_endpoints_on_aws_have_credentials_searched_for(
 
 
 class Watching:
-    """The companion of canaries at one endpoint, without canaries."""
+    """The observer of canaries at one endpoint, without canaries."""
 
     def __init__(self, url: str, out: Path, *, keep: bool = False) -> None:
         self.said: list[str] = []
         watched = endpoints_watched(parse_endpoints([f"a={url}"]), KeyChain(), keep_table=keep, say=self.said.append)
         self.run = CanaryRun(watched, out)
-        self.companion = watched.companion(self.run)
+        self.observer = watched.observer(self.run)
 
     def end(self) -> None:
-        self.companion.close()
+        self.observer.close()
         self.run.close("completed")
 
     def killed(self) -> None:
@@ -190,7 +190,7 @@ class Watching:
 
 def test_a_missing_table_is_made_and_removed(endpoint: OddEndpoint, tmp_path: Path) -> None:
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     made = endpoint.tables[TABLE]
     assert made["BillingMode"] == "PAY_PER_REQUEST"
     assert made["Tags"] == [{"Key": "blackstart:made-by", "Value": "canaries"}]
@@ -219,14 +219,14 @@ def test_after_a_failed_start_the_table_is_removed_or_on_record(endpoint, tmp_pa
 def test_a_table_is_ours_unless_its_creation_was_refused(endpoint, tmp_path, answer, ours):
     endpoint.answers["CreateTable"] = lambda body: endpoint.tables.update({TABLE: body}) or answer
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     watching.end()
     assert (TABLE not in endpoint.tables) == ours
 
 
 def test_a_table_is_kept_where_that_was_asked_for(endpoint: OddEndpoint, tmp_path: Path) -> None:
     watching = Watching(endpoint.url, tmp_path, keep=True)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     watching.end()
     assert list(endpoint.tables) == [TABLE]
 
@@ -234,7 +234,7 @@ def test_a_table_is_kept_where_that_was_asked_for(endpoint: OddEndpoint, tmp_pat
 def test_a_table_that_was_there_stays(endpoint: OddEndpoint, tmp_path: Path) -> None:
     endpoint.tables[TABLE] = {"KeySchema": KEYS}
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     watching.end()
     assert list(endpoint.tables) == [TABLE]
     assert not {"CreateTable", "DeleteTable"} & set(endpoint.operations())
@@ -242,7 +242,7 @@ def test_a_table_that_was_there_stays(endpoint: OddEndpoint, tmp_path: Path) -> 
 
 def test_the_trial_leaves_no_item_behind(endpoint: OddEndpoint, tmp_path: Path) -> None:
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     watching.end()
     sent = {operation: json.loads(body) for operation, _, body in endpoint.heard}
     assert sent["PutItem"]["Item"]["pk"] == sent["UpdateItem"]["Key"]["pk"] == sent["DeleteItem"]["Key"]["pk"]
@@ -252,31 +252,31 @@ def test_a_table_with_other_keys_is_somebody_elses(endpoint: OddEndpoint, tmp_pa
     endpoint.tables[TABLE] = {"KeySchema": [{"AttributeName": "customer", "KeyType": "HASH"}]}
     watching = Watching(endpoint.url, tmp_path)
     with pytest.raises(InputError, match="other keys than the canaries'"):
-        watching.companion.prepare(TABLE)
+        watching.observer.prepare(TABLE)
     watching.end()
     assert set(endpoint.operations()) == {"DescribeTable"}
 
 
 def test_canaries_that_go_on_remove_what_those_before_them_made(endpoint: OddEndpoint, tmp_path: Path) -> None:
     first = Watching(endpoint.url, tmp_path)
-    first.companion.prepare(TABLE)
+    first.observer.prepare(TABLE)
     first.killed()
     second = Watching(endpoint.url, tmp_path)
     assert second.run.run.path == first.run.run.path
-    second.companion.prepare(TABLE)
+    second.observer.prepare(TABLE)
     second.end()
     assert endpoint.tables == {}
 
 
 def test_an_endpoint_without_its_table_gets_it_again(endpoint: OddEndpoint, tmp_path: Path) -> None:
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     endpoint.tables.clear()
     missed = Probe(boot=1, az="here", endpoint=endpoint.url, endpoint_az="a", op="put", key="k", outcome="fail", ms=1,
                    status=400, error="ResourceNotFoundException")  # fmt: skip
-    watching.companion.look([msgspec.structs.replace(missed, error="ConnectRefused")])
+    watching.observer.look([msgspec.structs.replace(missed, error="ConnectRefused")])
     assert endpoint.tables == {}
-    watching.companion.look([missed])
+    watching.observer.look([missed])
     wait_until(lambda: "it was recreated" in watching.run.run.events.read_text())
     assert list(endpoint.tables) == [TABLE]
     watching.end()
@@ -290,7 +290,7 @@ def test_operations_that_an_endpoint_lacks_are_left_out(endpoint: OddEndpoint, t
     endpoint.answers["UpdateItem"] = lambda body: error("UnknownOperationException")
     endpoint.answers["DeleteItem"] = lambda body: error("InternalServerError", 500)  # trouble is not absence
     watching = Watching(endpoint.url, tmp_path)
-    (tried,) = watching.companion.prepare(TABLE)
+    (tried,) = watching.observer.prepare(TABLE)
     assert tried.lacks == ("update",)
     assert watching.said == ["endpoint a lacks UpdateItem: not tried there"]
     watching.end()
@@ -301,7 +301,7 @@ def test_operations_that_are_denied_are_not_called_missing(endpoint: OddEndpoint
     for operation in ("PutItem", "UpdateItem", "DeleteItem"):
         endpoint.answers[operation] = lambda body: error("AccessDeniedException")
     watching = Watching(endpoint.url, tmp_path)
-    (tried,) = watching.companion.prepare(TABLE)
+    (tried,) = watching.observer.prepare(TABLE)
     assert tried.lacks == tried.denied == ("put", "update", "delete")
     assert watching.said == []
     watching.end()
@@ -314,7 +314,7 @@ def test_credentials_that_allow_no_probe_are_named(endpoint: OddEndpoint, tmp_pa
     endpoint.answers = dict.fromkeys(denied, lambda body: error("AccessDeniedException"))
     watching = Watching(endpoint.url, tmp_path)
     with pytest.raises(InputError, match=r"^not allowed to"):
-        watching.companion.prepare(TABLE)
+        watching.observer.prepare(TABLE)
     watching.end()
 
 
@@ -322,7 +322,7 @@ def test_an_endpoint_that_refuses_the_credentials_is_no_outage(endpoint: OddEndp
     endpoint.answers["DescribeTable"] = lambda body: error("UnrecognizedClientException")
     watching = Watching(endpoint.url, tmp_path)
     with pytest.raises(InputError, match=r"endpoint a refuses: UnrecognizedClient[\s\S]*AWS_PROFILE"):
-        watching.companion.prepare(TABLE)
+        watching.observer.prepare(TABLE)
     watching.end()
 
 
@@ -340,17 +340,17 @@ def test_a_server_that_fails_over_the_region_has_it_named(endpoint: OddEndpoint,
     endpoint.answers["DescribeTable"] = lambda body: (500, "<!doctype html>")
     watching = Watching(endpoint.url, tmp_path)
     with pytest.raises(InputError, match="HTTP 500 is not a DynamoDB response; does it know the region local-1"):
-        watching.companion.prepare(TABLE)
+        watching.observer.prepare(TABLE)
     watching.end()
 
 
 def test_canaries_that_go_on_begin_in_an_outage_too(tmp_path: Path) -> None:
     with odd_endpoint() as endpoint:
         first = Watching(endpoint.url, tmp_path)
-        first.companion.prepare(TABLE)
+        first.observer.prepare(TABLE)
         first.killed()
     second = Watching(endpoint.url, tmp_path)
-    assert [one.az for one in second.companion.prepare(TABLE)] == ["a"]
+    assert [one.az for one in second.observer.prepare(TABLE)] == ["a"]
     assert "endpoint a does not answer" in second.said[0]
     second.end()
     assert "could not be removed" in second.said[-1]
@@ -361,7 +361,7 @@ def test_a_web_server_is_no_database(endpoint: OddEndpoint, tmp_path: Path) -> N
     endpoint.answers["DescribeTable"] = lambda body: (404, {})
     watching = Watching(endpoint.url, tmp_path)
     with pytest.raises(InputError, match=r"HTTP 404 is not a DynamoDB response\n.*get:URL"):
-        watching.companion.prepare(TABLE)
+        watching.observer.prepare(TABLE)
     watching.end()
 
 
@@ -399,7 +399,7 @@ def test_a_database_behind_a_gateway_gets_them_once_it_has_refused_the_throw_awa
     endpoint.tables[TABLE] = {"KeySchema": KEYS}
     endpoint.answers["DescribeTable"] = lambda body: answers.pop(0) if answers else described
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     watching.end()
     assert with_credentials(endpoint) == endpoint.operations()[2:] != []
 
@@ -413,7 +413,7 @@ def test_a_refusal_in_xml_counts_if_it_has_dynamodbs_checksum() -> None:
 
 def test_no_table_is_removed_where_a_web_server_has_taken_the_place(endpoint, tmp_path):
     watching = Watching(endpoint.url, tmp_path)
-    watching.companion.prepare(TABLE)
+    watching.observer.prepare(TABLE)
     endpoint.heard.clear()
     endpoint.answers["DescribeTable"] = lambda body: (404, {})
     watching.end()
@@ -423,12 +423,12 @@ def test_no_table_is_removed_where_a_web_server_has_taken_the_place(endpoint, tm
 def test_a_gateways_own_refusal_will_do_for_an_endpoint_that_was_watched_before(endpoint, tmp_path):
     endpoint.tables[TABLE] = {"KeySchema": KEYS}
     first = Watching(endpoint.url, tmp_path)
-    first.companion.prepare(TABLE)
+    first.observer.prepare(TABLE)
     first.end()
     endpoint.heard.clear()
     answers = [(403, "<h1>Forbidden</h1>"), (200, {"Table": {"TableStatus": "ACTIVE"}})]
     endpoint.answers["DescribeTable"] = lambda body: answers[len(endpoint.heard) > 1]
     second = Watching(endpoint.url, tmp_path)
-    (prepared,) = second.companion.prepare(TABLE)
+    (prepared,) = second.observer.prepare(TABLE)
     second.end()
     assert (prepared.is_vouched_for, bool(with_credentials(endpoint))) == (True, True)

@@ -18,7 +18,7 @@ from canaries.metrics.export import GAME_DAYS, SILENT, built_in, exported
 from canaries.metrics.promql import duration, one_of
 from canaries.rules.applied import applied
 from canaries.rules.file import EXAMPLE, load, parse
-from canaries.rules.trial import windows_of
+from canaries.rules.rule_tests import windows_of
 from tests.helpers.programs import needs
 
 needs_promtool = needs("promtool")

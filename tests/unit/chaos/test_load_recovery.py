@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from chaos.engine.load_recovery import RecoveryWatch, requests_in
-from reports.judges.harm.baseline import WHOLE_LOAD, Baseline, Tally
+from reports.judges.harm.baseline import WHOLE_LOAD, Baseline, RequestCounts
 from reports.judges.harm.course import State
 from tests.helpers.in_process.monitoring import second
 
@@ -19,7 +19,7 @@ def watch_of(lines):
 
 def test_a_line_without_routes_counts_each_request_once_and_unmet_conditions_as_good():
     requests = requests_in([line(0, ok=5, failed=2, unmet=3)])
-    assert Baseline().tally(requests[WHOLE_LOAD]) == Tally(10, 2, 0)
+    assert Baseline().tally(requests[WHOLE_LOAD]) == RequestCounts(10, 2, 0)
 
 
 def test_a_line_that_comes_late_counts_once():

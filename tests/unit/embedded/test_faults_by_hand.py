@@ -46,7 +46,7 @@ def test_canaries_see_faults_that_come_and_go(cluster: EmbeddedCluster, tmp_path
     """Each has a name of its own, whatever was in before."""
     canary_run = CanaryRun(cluster_target(cluster), tmp_path)
     eye = ClusterObserver(cluster, canary_run)
-    eye.watch(None)  # type: ignore[arg-type]  # which only other companions need
+    eye.watch(None)  # type: ignore[arg-type]  # which only other observers need
 
     def told() -> list[tuple[str, str, list[str]]]:
         eye.look()

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from benchmarks.hops import OPERATIONS, Place, by_hop, place_of, sorted_table
+from benchmarks.hops import OPERATIONS, Holders, by_hop, place_of, sorted_table
 from benchmarks.requests import FILLED, REQUESTS, Items, trouble
 from benchmarks.show import show
 from cluster.api import ControlOperation, find_operation
@@ -46,7 +46,7 @@ def keys_in(operation: str, number: int, keys: int = 100) -> list[str]:
 
 def test_each_node_counts_for_what_it_is_to_the_partition() -> None:
     used = {name: float(10**index) for index, name in enumerate(ROLES)}
-    assert by_hop(used, ROLES, Place("s2", ("s1", "s3"))) == {
+    assert by_hop(used, ROLES, Holders("s2", ("s1", "s3"))) == {
         "routers": 11.0,
         "leader": 1000.0,
         "followers": 10100.0,
@@ -55,7 +55,7 @@ def test_each_node_counts_for_what_it_is_to_the_partition() -> None:
 
 
 def test_the_leader_is_known_only_where_one_of_the_members_leads() -> None:
-    assert place_of(placed("s2"), "bench") == Place("s2", ("s1", "s3"))
+    assert place_of(placed("s2"), "bench") == Holders("s2", ("s1", "s3"))
     assert place_of(placed(None), "bench") is None
     assert place_of(placed("s4"), "bench") is None  # the map is older than a membership change
     assert place_of(placed("s2"), "missing") is None

@@ -109,7 +109,7 @@ def test_the_alarms_of_a_monitors_own_endpoints_go_on_before_any_report(planned)
     planned.monitor.start()
     assert sorted(of_monitor(planned.play(100, "web", "api"))) == [f"{name} fired" for name in alarms]
     planned.monitor.stop()
-    planned.monitor.vantage.journal.path.unlink()  # as if it had stood alone so far
+    planned.monitor.mode.journal.path.unlink()  # as if it had stood alone so far
     planned.monitor.start()
     assert of_monitor(planned.play(40, "web", "api")) == []
     assert sorted(of_monitor(planned.play(60))) == [f"{name} cleared" for name in alarms]

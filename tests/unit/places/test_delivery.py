@@ -127,7 +127,7 @@ def test_a_source_that_one_place_cannot_read_is_named(planned):
 
 def test_a_full_disk_of_the_monitor_stops_no_page_and_loses_no_slice(world):
     full = sqlite3.OperationalError("database or disk is full")
-    with patch.object(world.monitor.vantage.journal, "_transaction", side_effect=full):
+    with patch.object(world.monitor.mode.journal, "_transaction", side_effect=full):
         pages = world.play(60, "web") + world.play(100)
     assert [page for page in pages if "disk-full" not in page] == ["cfa-endpoint-web fired", "cfa-endpoint-web cleared"]
     world.play(70)

@@ -64,7 +64,7 @@ def test_a_reload_removes_and_adds_places_during_an_outage(world):
     world.expect("ab")
     world.monitor.reload()
     assert world.play(20, "web") == ["blackstart-place-silent-c cleared"]
-    assert (list(world.shown()), world.monitor.vantage.inbox.place_of(token_of("c"))) == (["a", "b"], None)
+    assert (list(world.shown()), world.monitor.mode.inbox.place_of(token_of("c"))) == (["a", "b"], None)
     world.expect("abc")
     world.monitor.reload()
     world["c"].start()
@@ -85,7 +85,7 @@ def test_a_refused_edit_changes_nothing(world, names, places):
     world.expect(names, places=places)
     world.monitor.reload()
     assert world.play(60, "web") == ["blackstart-watch-file-refused fired", FIRED]
-    assert world.monitor.vantage.inbox.place_of(token_of("c")) == "c"
+    assert world.monitor.mode.inbox.place_of(token_of("c")) == "c"
 
 
 def test_the_monitor_follows_the_endpoints_of_its_places(world):

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from cluster.commands.backups.places import user_files
+from cluster.commands.backups.locations import user_files
 from tests.helpers.blackstart import Blackstart
 from tests.helpers.embedded import KEYED, client_of, serving
 from tests.helpers.servers.load import scripted

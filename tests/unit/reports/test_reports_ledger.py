@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from reports.conclude import conclude
-from reports.judges.checkers.corruption import Tally, check
+from reports.judges.checkers.corruption import DamageCounts, check
 from reports.render.ledger import fate, figure, rows, tone
 from tests.helpers.report_runs import FAULT, Shape, ledger, make_run
 
@@ -35,8 +35,8 @@ def test_what_became_of_a_damage(entry: object, words: str, colour: str) -> None
 
 def test_every_place_is_counted_once_and_free_space_apart() -> None:
     entries = [FOUND, MISSED, changed(found_by="read", found_s=40.0), changed(gone_s=40.0), changed(live=False)]
-    tally = Tally.of(entries)  # type: ignore[arg-type]
-    assert tally == Tally(damaged=4, found=2, repaired=1, overwritten=1, in_free_space=1)
+    tally = DamageCounts.of(entries)  # type: ignore[arg-type]
+    assert tally == DamageCounts(damaged=4, found=2, repaired=1, overwritten=1, in_free_space=1)
     assert tally.in_words() == (
         "4 places on disks were damaged, 2 found and 1 repaired "
         "(1 was overwritten before any read; not counting 1 in free space)"

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from blackstart.errors import InputError
-from cluster.commands.backups import places
+from cluster.commands.backups import locations
 from cluster.commands.cluster import recover
 from cluster.store.objects import InThreads, Objects
 from cluster.world import ObjectFailed
@@ -139,10 +139,10 @@ def test_commands_await_nothing_of_the_library(store: Objects, monkeypatch: pyte
     """Its threads would abort the process, now and then, as it ends."""
     for name in ("put", "get", "list"):
         monkeypatch.delattr(Objects, name)
-    monkeypatch.setattr(places, "region_of_bucket", lambda url: "")
-    monkeypatch.setattr(places, "settings", lambda spec: {"url": ""})
-    monkeypatch.setattr(places, "Objects", lambda **_: store)
-    places.BucketFiles("s3://mine").write("exported/a", b"one")
+    monkeypatch.setattr(locations, "region_of_bucket", lambda url: "")
+    monkeypatch.setattr(locations, "settings", lambda spec: {"url": ""})
+    monkeypatch.setattr(locations, "Objects", lambda **_: store)
+    locations.BucketFiles("s3://mine").write("exported/a", b"one")
     assert asyncio.run(InThreads(store).get("exported/a")) == b"one"
 
     monkeypatch.setattr("cluster.gameday.evidence.scrub.reader_of", lambda *_: store)

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from reports.judges.harm.baseline import WHOLE_LOAD, Baselines, Request, Tally
+from reports.judges.harm.baseline import WHOLE_LOAD, Baselines, Request, RequestCounts
 from reports.judges.harm.course import State
 from reports.judges.harm.limits import Limits, Severity, latest_requests
 from reports.judges.harm.recovery import Assessment, Recovery, Standing, assess, standing_of
@@ -150,7 +150,7 @@ def test_a_route_that_was_last_seen_failing_is_awaited():
 
 def test_an_outage_before_the_fault_does_not_count_as_usual():
     baselines = baselines_of({"/": route(before=until(10, ERROR))})
-    assert baselines.routes["/"].is_harm(Tally(30, 3))
+    assert baselines.routes["/"].is_harm(RequestCounts(30, 3))
 
 
 def test_recovery_takes_as_long_a_calm_as_is_asked_for():

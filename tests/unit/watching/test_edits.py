@@ -183,7 +183,7 @@ def test_an_exception_refuses_an_edit_of_the_notify_file(monitor, hook):
 
 @pytest.mark.parametrize(
     ("part", "step"),
-    [("vantage", "view"), ("vantage", "adopt"), ("vantage", "quiet_periods"), ("_publisher", "publish")],
+    [("mode", "view"), ("mode", "adopt"), ("mode", "quiet_periods"), ("_publisher", "publish")],
 )
 def test_an_exception_refuses_an_edit_of_the_watch_file_and_alarms_go_on(monitor, part, step):
     monitor.start()

@@ -15,7 +15,7 @@ from canaries.metrics.meter import Meter
 from canaries.rules.applied import applied
 from canaries.rules.budget import SERIES, budgets, most_spent
 from canaries.rules.file import parse
-from canaries.rules.trial import tried
+from canaries.rules.rule_tests import tried
 from tests.helpers.programs import needs
 from tests.unit.canaries.test_export import promtool
 

@@ -20,7 +20,7 @@ from canaries.model.counts import UnreadableSource
 from canaries.model.timing import overdue_after
 from canaries.monitor.canary_run import MonitorTarget
 from canaries.monitor.endpoint_tables import objection_to
-from canaries.monitor.trial import Trial
+from canaries.monitor.probe_once import Trial
 from canaries.notify.file import NO_HEARTBEAT, NotifyFile, load
 from canaries.notify.labelling import WARNING_LABELS, Match
 from canaries.notify.routing import Routing

@@ -15,10 +15,10 @@ from typing import Any, Final
 import msgspec
 
 from blackstart._shared.web.responses import Response
-from cluster.explore.companions.router_calls import ANSWER_S, RouterCalls
 from cluster.explore.database import ITEM_BYTES, SimulatedDatabase
 from cluster.explore.exchanges import MemoryExchange, Writer
 from cluster.explore.scenario import OPS, Action, Scenario
+from cluster.explore.side_loads.router_calls import ANSWER_S, RouterCalls
 from cluster.gameday.checks import regions
 from cluster.gameday.sending import perform
 from cluster.node.config import NodeConfig, Region

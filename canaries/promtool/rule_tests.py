@@ -21,7 +21,7 @@ from canaries.promtool.scraped import CannotJudge, Scraped
 from canaries.rules.applied import alarms_of
 from canaries.rules.case import WINDOWS_MAX
 from canaries.rules.file import AlertRule
-from canaries.rules.trial import AlarmMismatch, CaseOutcome
+from canaries.rules.rule_tests import AlarmMismatch, CaseOutcome
 
 
 def tried(file: PromtoolFile, document: Document, beside: Path) -> list[CaseOutcome]:

@@ -31,7 +31,7 @@ LOOK_BACK_S: Final = 3600.0
 PRUNE_S: Final = 3600.0
 
 
-class Historian:
+class Backfill:
     """Times are Unix seconds. Its methods raise :class:`sqlite3.Error`, and can then be called again."""
 
     def __init__(self, journal: Journal, series: Series, incidents: AlarmLog, directory: Path, now: float) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from cluster.explore.companions.api_model import Key, Row, Value, Write, WrongAnswer
+from cluster.explore.side_loads.api_model import Key, Row, Value, Write, WrongAnswer
 from loadgen.dynamodb.schema import PARTITIONS_TAG
 
 Json = dict[str, Any]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from cluster.explore.companions.router_calls import RouterCalls
 from cluster.explore.database import TABLE, SimulatedDatabase
+from cluster.explore.side_loads.router_calls import RouterCalls
 from cluster.gameday.checks import stream
 from loadgen.dynamodb.streams.recording import Recording
 from reports.judges.checkers.evidence import NOTHING_TO_CHECK, History

@@ -16,10 +16,10 @@ from random import Random
 from typing import Final
 
 from cluster.core.keys import HASH_BYTES, hash_of
-from cluster.explore.companions import api_requests as requests
-from cluster.explore.companions.api_model import Key, TableModel, Write, WrongAnswer
-from cluster.explore.companions.api_requests import NAMED, TABLE, Json, item, key_of, rows_of, value_of
 from cluster.explore.database import SimulatedDatabase
+from cluster.explore.side_loads import api_requests as requests
+from cluster.explore.side_loads.api_model import Key, TableModel, Write, WrongAnswer
+from cluster.explore.side_loads.api_requests import NAMED, TABLE, Json, item, key_of, rows_of, value_of
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
 
 PAUSE_S: Final = 0.1

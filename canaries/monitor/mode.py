@@ -1,4 +1,4 @@
-"""From where a monitor watches. Alone, it judges its own canaries' probes; :mod:`canaries.places` has other ways."""
+"""A monitor's mode. Alone, it judges its own canaries' probes; as a place, or with places, it judges otherwise."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class View(NamedTuple):
 
 
 class Surroundings(NamedTuple):
-    """The parts of the monitor that a vantage works with."""
+    """The parts of the monitor that a mode works with."""
 
     canary_run: CanaryRun
     fleet: CanaryFleet
@@ -54,7 +54,7 @@ class Surroundings(NamedTuple):
         return self.canary_run.host.wall_of(at_s)
 
 
-class Vantage:
+class Mode:
     """That of a monitor which stands alone. With a ``place``, its alarms carry that label."""
 
     has_last_word = True

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import importlib.metadata
 import json
 from pathlib import Path, PurePosixPath
+
+from packaging.requirements import Requirement
 
 import cluster
 from chaos.machines.docker.images.builder import Image
 from chaos.machines.docker.images.local_base import Base
-from cluster.runtime.requirements import requirements
 
 ROOT = Path(cluster.__file__).resolve().parents[1]
 RECIPE = Path(__file__).with_name("recipe") / "Dockerfile"
@@ -30,6 +32,10 @@ CONTROLLER_ONLY = (
     "cluster/topology.py",
 )
 """Not in a node's image: a change there rebuilds nothing."""
+NODE = ("apsw", "cryptography", "google-crc32c", "httptools", "msgspec", "obstore", "uvloop")
+"""What a node imports."""
+LOAD = ("certifi", "gevent")
+"""What load drivers and canaries import besides. The others of the base are the controller's and stay out of images."""
 
 
 def node_image() -> Image:
@@ -96,3 +102,17 @@ def dependencies() -> str:
         f"[project]\nname = 'blackstart'\nversion = '0'\ndependencies = {json.dumps(node)}\n"
         f"[project.optional-dependencies]\n{extras}"
     )
+
+
+def requirements(target: str) -> list[Requirement]:
+    """The Python requirements of an image, sorted and without markers: for ``node``, :data:`NODE` and the installed
+    packages of the extra ``formats``; for ``load``, :data:`LOAD`."""
+    found = {}
+    for line in importlib.metadata.requires("blackstart") or []:
+        requirement = Requirement(line)
+        mark = str(requirement.marker or "")
+        optional = mark == 'extra == "formats"' and any(importlib.metadata.distributions(name=requirement.name))
+        if (requirement.name in NODE or optional) if target == "node" else requirement.name in LOAD:
+            requirement.marker = None
+            found[requirement.name] = requirement
+    return sorted(found.values(), key=str)

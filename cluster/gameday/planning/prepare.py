@@ -11,20 +11,27 @@ from blackstart._shared.documents.source import name_of
 from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
 from blackstart.nodes import CLIENT, NodeRef
+from chaos.actions import Planned
 from chaos.alerts.standing import check_against
+from chaos.faults.fields import TABLE
 from chaos.planning.monitor import SystemMonitor, beside_monitor
 from chaos.planning.prepare import Prepared, check_alarms, planned
 from chaos.playbook import Playbook, load
+from chaos.playbook.actions import FaultAction
 from cluster import serving
 from cluster import topology as topologies
+from cluster.core.api_faults import KINDS
 from cluster.core.placement import REPLICAS
 from cluster.gameday.actions.surge import KIND as SURGE
 from cluster.gameday.locustfile import source as locustfiles
-from cluster.gameday.planning.regions import check_regions
 from cluster.gameday.planning.selectors import misplaced
-from cluster.gameday.planning.unmet import unmet
 from cluster.runtime.base import Cluster
 from cluster.topology import Topology
+from loadgen.dynamodb.translate import API
+from loadgen.profiles import profile_named
+
+OF_ONE_REGION = ("drain", "grow", "deploy", "restore")
+"""Actions that speak to one control plane."""
 
 
 def prepare(
@@ -109,3 +116,40 @@ def node_refs(cluster: Cluster) -> list[NodeRef]:
     nodes = [NodeRef(n.name, n.role, n.az, n.rack, n.address) for n in cluster.nodes.values()]
     zones = sorted({node.az for node in nodes if node.az})
     return in_regions(nodes, cluster.topology) + [NodeRef(f"client-{az}", CLIENT, az, "", "") for az in zones]
+
+
+def check_regions(playbook: Playbook, topology: Topology) -> None:
+    """Raise :class:`InputError` if the topology has several regions and the playbook uses a single-region feature."""
+    if not topology.regions:
+        return
+    load, profile = playbook.load, profile_named(playbook.load.profile)
+    lacking = {
+        f"the load profile '{profile.name}'": profile.indexed or profile.streamed or profile.workload,
+        "load.retries, as a second attempt may go to another region": load.retries,
+        "load.neighbours": load.neighbours,
+        "strict_region, as clients change regions": topology.strict_region,
+        **{f"the action '{step.action}'": step.action in OF_ONE_REGION for step in playbook.method},
+    }
+    if found := [what for what, there in lacking.items() if there]:
+        raise InputError(
+            f"a game day on the regions of {topology.name} cannot have {'; '.join(found)}",
+            hint="Leave that out, or take a topology of one region.",
+        )
+
+
+def unmet(action: Planned, playbook: Playbook) -> list[str]:
+    """Warn of an API fault that can hit no request, because the load uses none of its tables or operations."""
+    fault = playbook.method[action.number]
+    if not isinstance(fault, FaultAction) or action.kind != "api-fault":
+        return []
+    if playbook.load.locustfile is not None:  # whose requests are not known
+        return []
+    about, begin = fault.fault.options, f"'{action.name}' can hit no request of the load"
+    if about.tables and TABLE not in about.tables:
+        return [f"{begin}: it is about the table {', '.join(about.tables)}, and the load uses the table {TABLE}"]
+    sent = {API[name] for name in profile_named(playbook.load.profile).weights}
+    hit = about.operations or KINDS[about.what]
+    if sent.isdisjoint(hit):
+        mix = f"the load's profile {playbook.load.profile} sends {', '.join(sorted(sent))}"
+        return [f"{begin}: it is about {', '.join(hit)}, and {mix}"]
+    return []

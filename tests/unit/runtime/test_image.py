@@ -16,7 +16,7 @@ from chaos.machines.docker.helper import helper_image
 from chaos.machines.docker.images import builder, local_base, native
 from chaos.machines.errors import RuntimeFailed
 from cluster.runtime import image
-from cluster.runtime.requirements import requirements
+from cluster.runtime.image import requirements
 
 
 def test_a_node_carries_what_a_node_needs_and_no_more() -> None:

@@ -41,7 +41,7 @@ def test_one_more_record_or_field_would_be_noticed(monkeypatch: pytest.MonkeyPat
 
 
 def test_the_table_has_every_format_and_the_pins_of_those_at_which_clusters_run() -> None:
-    page = (DOCS / "database/reference/releases.md").read_text()
+    page = (DOCS / "reference/stored-formats.md").read_text()
     rows = re.findall(r"^\| (\d+) \|.+\| (?:`(\w+)` )?\|$", page, re.MULTILINE)
     assert rows == [(str(n), fingerprint(n) if n >= OLDEST else "") for n in range(FIRST, NEWEST + 1)]
 

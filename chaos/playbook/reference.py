@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from blackstart._shared.documents.schema import Schema, Shape, key_of
@@ -16,6 +16,7 @@ from blackstart._shared.documents.units import (
     format_size,
 )
 from canaries.rules.values import SHARE_PATTERN
+from chaos.playbook.actions import FAULT_ACTIONS
 from chaos.playbook.load import KIND
 
 _PLAIN = {
@@ -30,26 +31,34 @@ _WRITTEN: dict[str, tuple[str, Callable[[Any], str]]] = {
 """The type name and the formatter of defaults for each known pattern."""
 _CONTAINERS = {"": "", "[]": "one or a list of: ", ".NAME": "by name: "}
 _FIELDS = ["| Field | Takes | Default | |", "| --- | --- | --- | --- |"]
+_ACTIONS = ["| Action | Field | Takes | Default | |", "| --- | --- | --- | --- | --- |"]
+_Listed = dict[int, str]
+"""Where a table has listed the fields of a block, by the block's ``id``: two blocks may have the same title."""
 
 
-def table_of(schema: Schema) -> list[str]:
-    return _FIELDS + [f"| {row}" for row in _rows(schema, schema.root, "", set())]
+def table_of(schema: Schema, without: Collection[str] = ()) -> list[str]:
+    return _FIELDS + [f"| {row}" for row in _rows(schema, schema.root, "", without, {})]
 
 
 def tables() -> dict[str, list[str]]:
     """Build the Markdown tables of the playbook reference: the fields outside ``method``, and those of actions."""
     schema = KIND.schema
-    root = schema.root
-    actions = schema.alternatives([root["properties"]["method"]["items"]])
-    common = set.intersection(*(set(shape["properties"]) for shape in actions)) - {"action"}
-    rows = ["| Action | Field | Takes | Default | |", "| --- | --- | --- | --- | --- |"]
-    rows += [f"| all | {row}" for row in _rows(schema, actions[0], "", set(actions[0]["properties"]) - common)]
-    for shape in actions:
-        name = f"`{shape['properties']['action']['const']}`"
+    shapes = schema.alternatives([schema.root["properties"]["method"]["items"]])
+    actions = {shape["properties"]["action"]["const"]: shape for shape in shapes}
+    rows = {name: list(_rows(schema, shape, "", {"action"}, {})) for name, shape in actions.items()}
+    of_all = [row for row in rows["crash"] if all(row in others for others in rows.values())]
+    of_faults = [row for row in rows["crash"] if row not in of_all]  # a crash has no options of its own
+    shared = [*(f"| all | {row}" for row in of_all), *(f"| all under Faults | {row}" for row in of_faults)]
+    result = {"Fields": table_of(schema, {"method"}), "Actions": _ACTIONS + shared}
+    for name, shape in actions.items():
+        is_fault = name in FAULT_ACTIONS
         about = " ".join(shape["description"].replace("``", "`").split())
-        rows.append(f"| {name} | | | | {about} |")
-        rows += [f"| {name} | {row}" for row in _rows(schema, shape, "", {*common, "action"})]
-    return {"Fields": _FIELDS + [f"| {row}" for row in _rows(schema, root, "", {"method"})], "Actions": rows}
+        if is_fault and (lacking := [row.partition(" |")[0] for row in of_faults if row not in rows[name]]):
+            about += f" It takes no {' or '.join(lacking)}."
+        own = [row for row in rows[name] if row not in of_all and not (is_fault and row in of_faults)]
+        table = result.setdefault("Faults" if is_fault else "Other actions", [*_ACTIONS])
+        table += [f"| `{name}` | | | | {about} |", *(f"| `{name}` | {row}" for row in own)]
+    return result
 
 
 def tables_by_block(schema: Schema, title: str, base: str) -> dict[str, list[str]]:
@@ -59,41 +68,54 @@ def tables_by_block(schema: Schema, title: str, base: str) -> dict[str, list[str
     tables = {}
     for name, block in blocks.items():
         inherited = common if name != base and common <= block["properties"].keys() else ()
-        rows = _rows(schema, block, "", set(inherited), nested=False)
+        rows = _rows(schema, block, "", inherited, None)
         tables[f"{name}: the fields of a {base}, and" if inherited else name] = _FIELDS + [f"| {row}" for row in rows]
     return tables
 
 
-def _rows(schema: Schema, shape: Shape, above: str, without: set[str], *, nested: bool = True) -> Iterator[str]:
-    """Yield a Markdown table row for each field of the JSON Schema ``shape``; ``nested`` fields get dotted names."""
+def _rows(
+    schema: Schema, shape: Shape, above: str, without: Collection[str], listed: _Listed | None, variant: str = ""
+) -> Iterator[str]:
+    """Yield a Markdown table row for each field of the JSON Schema ``shape``.
+
+    A block's fields get dotted names the first time, and later the block refers to those. Without ``listed``, a block
+    is only named by its title.
+    """
     for name, field in shape["properties"].items():
         if name in without:
             continue
         shapes = schema.alternatives([field])
         block, mark = _block(schema, shapes)
-        if block is not None and key_of(block):
-            yield from _variant_rows(schema, schema.alternatives([shapes[0]["items"]]), f"{above}{name}{mark}.")
+        path = f"{above}{name}{mark}"
+        if block is None or "const" in block["properties"].get("action", {}):  # actions have their own tables
+            path, takes = f"{above}{name}", _takes(shapes)
+        elif listed is None:
+            path, takes = f"{above}{name}", f"{_CONTAINERS[mark]}{block['title']}"
+        elif key_of(block):
+            yield from _variant_rows(schema, schema.alternatives([shapes[0]["items"]]), f"{path}.", listed)
             continue
-        if block is not None and nested:
-            yield from _rows(schema, block, f"{above}{name}{mark}.", set())
+        elif id(block) in listed:
+            yield f"`{path}`{variant} | the fields of {listed[id(block)]} | | |"
+            continue
+        else:
+            listed[id(block)] = f"`{path}`{variant}"
+            yield from _rows(schema, block, f"{path}.", (), listed, variant)
             continue
         default = "required" if name in shape.get("required", ()) else _default(field, shapes)
         about = field.get("description", "")
-        takes = _takes(shapes) if block is None else f"{_CONTAINERS[mark]}{block['title']}"
-        cells = (f"`{above}{name}`", takes, default, "" if about in (DURATION_TEXT, SIZE_TEXT) else about)
+        cells = (f"`{path}`{variant}", takes, default, "" if about in (DURATION_TEXT, SIZE_TEXT) else about)
         yield " ".join(f"{cell} |" if cell else "|" for cell in cells)
 
 
-def _variant_rows(schema: Schema, variants: list[Shape], above: str) -> Iterator[str]:
+def _variant_rows(schema: Schema, variants: list[Shape], above: str, listed: _Listed) -> Iterator[str]:
     """The fields that all variants have, and then each one's key with its own fields."""
     common = set.intersection(*(set(shape["properties"]) for shape in variants))
-    yield from _rows(schema, variants[0], above, set(variants[0]["properties"]) - common)
+    yield from _rows(schema, variants[0], above, set(variants[0]["properties"]) - common, listed)
     for shape in variants:
         key = key_of(shape)
-        for row in _rows(schema, shape, above, set(shape["properties"]) - {key}):
+        for row in _rows(schema, shape, above, set(shape["properties"]) - {key}, listed):
             yield row.replace("| required |", "| one kind |")
-        for row in _rows(schema, shape, above, {*common, key}):
-            yield row.replace(" |", f" with `{key}` |", 1)
+        yield from _rows(schema, shape, above, {*common, key}, listed, f" with `{key}`")
 
 
 def _block(schema: Schema, shapes: list[Shape]) -> tuple[Shape | None, str]:

@@ -8,8 +8,10 @@ import re
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
+import typer
 
 from benchmarks.run import ON_REQUEST, PARTS
 from chaos.commands import registry
@@ -115,6 +117,25 @@ def test_the_generated_reference_is_up_to_date() -> None:
     texts = {path.relative_to(directory).as_posix(): path.read_text() for path in directory.rglob("*.md")}
     stored = {name: text for name, text in texts.items() if text.startswith(generate_reference.NOTICE)}
     assert stored == generate_reference.pages(), "run 'make docs'"
+
+
+def test_a_shared_option_is_named_and_another_meaning_of_it_stays_with_its_command() -> None:
+    def command(meaning: str) -> Any:
+        app = typer.Typer(add_completion=False)
+
+        @app.command()
+        def play(seed: int = typer.Option(1, help=meaning)) -> None: ...
+
+        return typer.main.get_command(app)
+
+    usual, other, often = command("Usual."), command("Other."), generate_reference.SHARED_FROM
+    assert generate_reference.shared_options([usual] * (often - 1)) == {}
+    shared = generate_reference.shared_options([other] * often + [usual] * (often + 1))
+    assert list(shared) == ["| `--seed VALUE` | `1` | Usual. |"]
+    *_, last = generate_reference.command_blocks("blackstart play", usual, shared)
+    assert last == ["[Shared options](#shared-options): `--seed`."]
+    *_, last = generate_reference.command_blocks("blackstart play", other, shared)
+    assert last[-1] == "| `--seed VALUE` | `1` | Other. |"
 
 
 def test_these_checks_can_fail() -> None:

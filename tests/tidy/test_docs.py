@@ -18,7 +18,8 @@ from chaos.commands import registry
 from docs import generate_reference
 from tests.helpers.places import DOCS, ROOT
 
-BESIDE_THE_CODE = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "cluster/README.md", "canaries/README.md")
+AREAS = ("chaos/README.md", "canaries/README.md", "cluster/README.md")
+BESIDE_THE_CODE = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", *AREAS)
 PAGES = [*(ROOT / name for name in BESIDE_THE_CODE), *sorted(DOCS.rglob("*.md"))]
 RESULTS = {"runs"}
 """Folders that commands write to: what is in them here is nobody's to name."""

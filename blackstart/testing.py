@@ -39,7 +39,6 @@ from blackstart.seed_files import packed
 
 WRITES: Final = ("PutItem", "UpdateItem", "DeleteItem", "BatchWriteItem", "TransactWriteItems")
 """For ``operations``. PartiQL statements are not among them."""
-START_S: Final = 60.0
 ANSWER_S: Final = 60.0
 STOP_S: Final = 10.0
 PROBLEMS_SHOWN: Final = 3

@@ -36,15 +36,6 @@ class LoadCurve:
         if any(not 0 <= rate <= RATE_MAX for _, rate in self.points):
             raise ValueError(f"rates lie between 0 and {RATE_MAX:.0f} operations per second")
 
-    @classmethod
-    def constant(cls, rate: float) -> LoadCurve:
-        return cls(((0.0, rate),))
-
-    @classmethod
-    def ramp(cls, start: float, end: float, seconds: float) -> LoadCurve:
-        """A load curve that goes from ``start`` to ``end`` operations per second over ``seconds``, then stays flat."""
-        return cls(((0.0, start), (seconds, end)))
-
     def scaled(self, factor: float) -> LoadCurve:
         """A copy of the curve with all rates multiplied by ``factor``, for generators that share the load."""
         return LoadCurve(tuple((at, rate * factor) for at, rate in self.points))

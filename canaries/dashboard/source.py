@@ -117,9 +117,9 @@ class Follower:
             with suppress(msgspec.DecodeError):
                 self.state.shared_timeline.append(row_of_entry(_entry(line)))
         if self._start_boot_s is not None:
-            for az, tail in self._tails("canaries", self._probes):
+            for _, tail in self._tails("canaries", self._probes):
                 for line in tail.lines():
-                    self._take_probe(az, line)
+                    self._take_probe(line)
             for az, tail in self._tails("load", self._load):
                 for line in tail.lines():
                     self._take_load(az, line)
@@ -230,7 +230,7 @@ class Follower:
         if visible is not None:
             self.state.take_event(visible)
 
-    def _take_probe(self, az: str, line: bytes) -> None:
+    def _take_probe(self, line: bytes) -> None:
         assert self._start_boot_s is not None
         try:
             entry = parse_probe(line)

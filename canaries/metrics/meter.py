@@ -69,17 +69,10 @@ class Histogram:
 
 
 class Meter:
-    """Collects the canaries' Prometheus metrics. Given series start at zero, so a first failure is an increase.
-
-    ``steps`` has the operations of each endpoint that is not probed with ``operations``.
-    """
+    """Collects the canaries' Prometheus metrics. Given series start at zero, so a first failure is an increase."""
 
     def __init__(
-        self,
-        canaries: Iterable[str] = (),
-        endpoints: Iterable[str] = (),
-        operations: Iterable[str] = OPERATIONS,
-        steps: Mapping[str, Iterable[str]] | None = None,
+        self, canaries: Iterable[str] = (), endpoints: Iterable[str] = (), operations: Iterable[str] = OPERATIONS
     ) -> None:
         self._operations = tuple(operations)
         self._certificates: dict[str, float] = {}
@@ -100,10 +93,13 @@ class Meter:
         self._window: Window | None = None
         self._alarms: tuple[AlarmSeen, ...] = ()
         self._canaries = tuple(canaries)
-        self.watch(endpoints, steps or {})
+        self.watch(endpoints, {})
 
     def watch(self, endpoints: Iterable[str], steps: Mapping[str, Iterable[str]]) -> None:
-        """Begin the series of these endpoints, and end those of all others."""
+        """Begin the series of these endpoints, and end those of all others.
+
+        ``steps`` has the operations of each endpoint that is not probed with the meter's ``operations``.
+        """
         wanted = dict.fromkeys(endpoints)
         with self._lock:
             self.steps = steps

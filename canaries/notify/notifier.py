@@ -196,10 +196,6 @@ class Notifier:
         return [it for it in self._senders if it.receiver.grafana is None]
 
     @property
-    def _of_faults(self) -> list[Sender]:
-        return [it for it in self._senders if it.receiver.grafana is not None]
-
-    @property
     def firing(self) -> set[str]:
         """The names of the alarms with an open episode."""
         with self._store.lock:

@@ -217,8 +217,8 @@ def node_filter(
     return _table(table, [lease, *_counters("crossed", "own_hit", "seen", "hit")], chains)
 
 
-def nftables(rule: str, what: str, family: str = "ip") -> Mechanism:
-    text = f"table {family} trial {{\nchain trial {{\ntype filter hook output priority 0\n{rule}\n}}\n}}\n"
+def nftables(rule: str, what: str) -> Mechanism:
+    text = f"table ip trial {{\nchain trial {{\ntype filter hook output priority 0\n{rule}\n}}\n}}\n"
     return Mechanism(f"nftables {what} (package nftables)", ("nft", "-f", "-"), text)
 
 

@@ -25,7 +25,6 @@ class Socket(NamedTuple):
     listening: bool
     port: int
     peer: str = ""
-    peer_port: int = 0
 
 
 class StoredFile(NamedTuple):

@@ -39,9 +39,9 @@ def sockets_of(pid: int) -> Iterator[Socket]:
         for line in lines:
             _, local, remote, state, *_ = line.split()
             address, port = _endpoint(local)
-            peer, peer_port = _endpoint(remote)
+            peer, _ = _endpoint(remote)
             if not address.is_loopback and state in (LISTEN, ESTABLISHED):
-                yield Socket(state == LISTEN, port, str(peer), peer_port)
+                yield Socket(state == LISTEN, port, str(peer))
 
 
 def _endpoint(text: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:

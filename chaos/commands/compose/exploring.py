@@ -127,7 +127,7 @@ def explore(request: Request) -> int:
             record.write(directory)
         publish(record, directory)
         # Before the copy is removed, which an impatient user may interrupt.
-        _show(record, request, place, directory, results(beside_json=request.as_json))
+        _show(record, place, directory, results(beside_json=request.as_json))
         if request.as_json:
             print((directory / RECORD).read_text().rstrip())
     return EXIT_CODES[record.verdict]
@@ -244,7 +244,7 @@ def _record_for(request: Request, targets: Path, earlier: Record | None) -> Reco
     return msgspec.structs.replace(earlier, verdict="interrupted", why="", claims=[])  # until it has ended again
 
 
-def _show(record: Record, request: Request, place: SearchTarget, directory: Path, out: Console) -> None:
+def _show(record: Record, place: SearchTarget, directory: Path, out: Console) -> None:
     lines, violation, starts_afresh = list(record.lines()), record.violation, place.environment.starts_afresh
     if violation is not None:
         why_not_shrunk = "" if starts_afresh else "that needs a private copy, or --reset"

@@ -12,7 +12,7 @@ from loadgen.arrivals import Arrivals, LoadCurve, Offered, arrival_times
 
 
 def test_poisson_arrivals_have_the_rate_and_the_spread_of_independent_users() -> None:
-    times = list(takewhile(lambda t: t < 100, arrival_times(LoadCurve.constant(200), "seed")))
+    times = list(takewhile(lambda t: t < 100, arrival_times(LoadCurve(((0, 200),)), "seed")))
     assert len(times) == pytest.approx(20_000, rel=0.03)
     gaps = [later - earlier for earlier, later in pairwise(times)]
     mean = sum(gaps) / len(gaps)
@@ -21,18 +21,18 @@ def test_poisson_arrivals_have_the_rate_and_the_spread_of_independent_users() ->
 
 
 def test_even_arrivals_are_evenly_spaced() -> None:
-    times = list(islice(arrival_times(LoadCurve.constant(10), "x", poisson=False), 5))
+    times = list(islice(arrival_times(LoadCurve(((0, 10),)), "x", poisson=False), 5))
     assert times == pytest.approx([0.1, 0.2, 0.3, 0.4, 0.5])
 
 
 def test_the_same_seed_gives_the_same_arrivals() -> None:
-    first = list(islice(arrival_times(LoadCurve.constant(10), "1/load-a"), 100))
-    assert first == list(islice(arrival_times(LoadCurve.constant(10), "1/load-a"), 100))
-    assert first != list(islice(arrival_times(LoadCurve.constant(10), "1/load-b"), 100))
+    first = list(islice(arrival_times(LoadCurve(((0, 10),)), "1/load-a"), 100))
+    assert first == list(islice(arrival_times(LoadCurve(((0, 10),)), "1/load-a"), 100))
+    assert first != list(islice(arrival_times(LoadCurve(((0, 10),)), "1/load-b"), 100))
 
 
 def test_a_ramp_offers_the_area_under_its_line() -> None:
-    shape = LoadCurve.ramp(0, 100, 10)
+    shape = LoadCurve(((0, 0), (10, 100)))
     times = list(takewhile(lambda t: t < 20, arrival_times(shape, "x", poisson=False)))
     assert sum(t <= 10 for t in times) == pytest.approx(500, abs=1)
     assert sum(t > 10 for t in times) == pytest.approx(1000, abs=1)

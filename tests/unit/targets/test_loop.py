@@ -24,7 +24,7 @@ def lane(step, users_min=1, users_max=1, closed=None):
         if closed is not None:
             closed.append(threading.current_thread())
 
-    return Lane(Arrivals(arrival_times(LoadCurve.constant(500), "seed"), 1.0), user, users_min, users_max)
+    return Lane(Arrivals(arrival_times(LoadCurve(((0, 500),)), "seed"), 1.0), user, users_min, users_max)
 
 
 def test_a_lane_that_hangs_starves_no_other():

@@ -75,7 +75,8 @@ def test_stored_windows_and_budgets_know_only_the_limits_that_were_measured(tmp_
 
 
 def test_the_counts_are_metrics():
-    meter = Meter(["here"], ["a"], steps={"a": ["request"]})
+    meter = Meter(["here"])
+    meter.watch(["a"], {"a": ["request"]})
     meter.show(window_with(1, 400), ())
     assert b'prompt_probes{canary="here",az="a",operation="request",within="0.3"} 1\n' in meter.text()
 

@@ -23,7 +23,7 @@ import msgspec
 from cluster.node.config import NodeConfig
 from cluster.real.core_wait import CoreWait
 from cluster.real.fdatasync import KernelSync
-from cluster.real.network import PeerCounters, PeerNetwork, PeerOptions
+from cluster.real.network import PeerNetwork, PeerOptions
 from cluster.real.threads import OffloadThreads
 from cluster.real.wall_clock import WallClock
 from cluster.store.files import RealLogDirectory, RealPageFiles
@@ -143,11 +143,6 @@ class RealWorld:
             options,
         )
         self.send: Callable[[str, bytes], None] = self._send_far if self._latencies else self._network.send
-
-    @property
-    def counters(self) -> PeerCounters:
-        """Messages sent, received and dropped, connections refused; for status and metrics."""
-        return self._network.counters
 
     async def start(self) -> int:
         """Open the peer port; returns its number. Set the message handler first, so that no message is lost."""

@@ -377,9 +377,7 @@ class Cluster(ABC):
         """The current size of each node's event file: the offsets from which :meth:`wait_ready` reads."""
         return {name: _size(self.nodes[name].events) for name in names}
 
-    def wait_ready(
-        self, marks: Mapping[str, int], *, timeout_s: float, progress: Progress | None = None, what: str = "ready"
-    ) -> None:
+    def wait_ready(self, marks: Mapping[str, int], *, timeout_s: float, progress: Progress | None = None) -> None:
         """Return when each node has appended ``ready`` past its mark; raises :class:`NodeFailed` for one that ended."""
         deadline = time.monotonic() + timeout_s
         waiting = dict(marks)
@@ -387,7 +385,7 @@ class Cluster(ABC):
             for name in [n for n in waiting if says_ready(self.nodes[n].events, waiting[n])]:
                 del waiting[name]
                 if progress is not None:
-                    progress(what, len(marks) - len(waiting), len(marks))
+                    progress("ready", len(marks) - len(waiting), len(marks))
             if not waiting:
                 return
             for name in waiting:

@@ -181,8 +181,3 @@ def begin_anew(simulation: Simulation, run_node: RunNode, config: NodeConfig, ge
 
 def _factory(run_node: RunNode, config: NodeConfig) -> Callable[[SimWorld], Coroutine[Any, Any, Any]]:
     return lambda world: run_node(world, config)
-
-
-def zone_of(configs: list[NodeConfig], az: str) -> list[str]:
-    """Names of the nodes of one zone that are part of the cluster."""
-    return [config.name for config in configs if config.az == az and config.role != "client"]

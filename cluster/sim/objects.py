@@ -26,10 +26,9 @@ ROLE: Final = "archive"
 class SimObjects:
     """Implements :class:`cluster.world.ObjectStore` for one node of a simulation."""
 
-    def __init__(self, simulation: Simulation, world: SimWorld, store: str = ROLE) -> None:
+    def __init__(self, simulation: Simulation, world: SimWorld) -> None:
         self._simulation = simulation
         self._world = world
-        self._store = store
 
     async def put(self, name: str, data: bytes) -> None:
         node = await self._arrive("put", name, len(data))
@@ -67,8 +66,8 @@ class SimObjects:
     async def _arrive(self, what: str, name: str, size: int) -> SimNode:
         world = self._world
         world.check_alive()
-        node = self._simulation.nodes[self._store]
-        delay = self._simulation.network.delay(world.name, self._store)
+        node = self._simulation.nodes[ROLE]
+        delay = self._simulation.network.delay(world.name, ROLE)
         if delay is None:
             await self._silence(what, name, ANSWER_TIMEOUT_S)
         else:
@@ -78,7 +77,7 @@ class SimObjects:
         return node
 
     async def _return(self, what: str, name: str, size: int) -> None:
-        delay = self._simulation.network.delay(self._store, self._world.name)
+        delay = self._simulation.network.delay(ROLE, self._world.name)
         if delay is None:
             await self._silence(what, name, ANSWER_TIMEOUT_S)
         else:
@@ -87,7 +86,7 @@ class SimObjects:
 
     async def _silence(self, what: str, name: str, seconds: float) -> None:
         await self._world.loop.after(seconds)
-        raise ObjectFailed(f"{what} {name}: no answer from {self._store} within {seconds:g} s")
+        raise ObjectFailed(f"{what} {name}: no answer from {ROLE} within {seconds:g} s")
 
 
 async def serve(world: SimWorld, simulation: Simulation) -> None:

@@ -11,7 +11,7 @@ from typing import Any
 from cluster.explore.database import ITEM_BYTES, VOTERS, SimulatedDatabase, is_whole
 from cluster.node.config import LeaseTiming, NodeConfig
 from cluster.node.process import Node
-from cluster.sim.deploy import deploy, zone_of
+from cluster.sim.deploy import deploy
 from cluster.sim.simulation import ConditionNotMet
 from cluster.sim.world import SimWorld
 from loadgen.profiles import Profile
@@ -114,3 +114,8 @@ class SimDatabase(SimulatedDatabase):
         self.sweep(limit_s)
         history = History(sorted(self.history, key=lambda op: op.invoked_ns))
         return [durability.check(history), linearizability.check(history), eventual_reads.check(history)]
+
+
+def zone_of(configs: list[NodeConfig], az: str) -> list[str]:
+    """Names of the nodes of one zone that are part of the cluster."""
+    return [config.name for config in configs if config.az == az and config.role != "client"]

@@ -10,11 +10,11 @@ import pytest
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
-from cluster.sim.deploy import deploy, zone_of
+from cluster.sim.deploy import deploy
 from cluster.sim.network import LinkProfile
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
-from tests.helpers.database import SimDatabase
+from tests.helpers.database import SimDatabase, zone_of
 from tests.helpers.programs import slow_except
 
 TABLE: dict[str, Any] = {

@@ -18,10 +18,11 @@ from cluster.node.process import Node
 from cluster.node.replicas.partitions import Partition
 from cluster.node.router.node import Router
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
-from cluster.sim.deploy import deploy, zone_of
+from cluster.sim.deploy import deploy
 from cluster.sim.network import LinkProfile
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
+from tests.helpers.database import zone_of
 from tests.plants.sticky import keep_routes
 
 COLLECTIONS, ITEMS, PARTITIONS = 6, 4, 3

@@ -8,10 +8,11 @@ from typing import Any
 from cluster.node.config import NodeConfig
 from cluster.node.process import Node
 from cluster.sim.client import ErrorAnswer, NoAnswer, NoConnection, SimClient
-from cluster.sim.deploy import deploy, zone_of
+from cluster.sim.deploy import deploy
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from loadgen.dynamodb.schema import PARTITIONS_TAG
+from tests.helpers.database import zone_of
 
 TABLE: dict[str, Any] = {
     "TableName": "sessions",

@@ -15,7 +15,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2b
-from itertools import accumulate, takewhile
+from itertools import accumulate
 from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
@@ -101,14 +101,6 @@ class Perkle:
             node = node.children[at]
         at = bisect_right(node.keys, key) - 1
         return node.entry(at) if at >= 0 else _last(before)
-
-    def ceiling(self, key: bytes) -> Entry | None:
-        """The entry with the smallest key at or above ``key``."""
-        return next(_walk(self._root, key), None)
-
-    def between(self, start: bytes, end: bytes = b"") -> Iterator[Entry]:
-        """The entries of ``[start, end)`` in order; an empty ``end`` is the end of the key space."""
-        return takewhile(lambda entry: not end or entry[0] < end, _walk(self._root, start))
 
     def prefixed(self, prefix: bytes) -> Iterator[Entry]:
         """The entries whose keys begin with ``prefix``, in order."""

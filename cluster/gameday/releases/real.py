@@ -30,10 +30,11 @@ def running_on(cluster: Cluster) -> dict[str, str]:
 
 
 class RealFleet:
-    """Restarts a real cluster's nodes with other releases. ``original``, their first one, is detected if omitted."""
+    """Restarts a real cluster's nodes with other releases."""
 
-    def __init__(self, cluster: Cluster, control: Control, original: Release | None = None) -> None:
-        self.original = original
+    def __init__(self, cluster: Cluster, control: Control) -> None:
+        self.original: Release | None = None
+        """Their first release, which is detected unless it is set."""
         self._cluster = cluster
         self._control = control
 

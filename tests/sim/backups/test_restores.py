@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from cluster.api.backups import PROGRESS
-from cluster.sim.deploy import ACCESS_KEY, zone_of
+from cluster.sim.deploy import ACCESS_KEY
 from cluster.sim.objects import SimObjects
 from tests.helpers.accounts import OURS, THEIRS, index, table
 from tests.helpers.backups import JOB_OPERATIONS, ON, ArchivedScene
+from tests.helpers.database import zone_of
 from tests.helpers.splitting import acting, plan, split
 
 UNITS = {"ReadCapacityUnits": 500, "WriteCapacityUnits": 1}

@@ -10,7 +10,7 @@ from cluster.core.paxos.messages import Snapshot
 from cluster.node.replicas.host import ReplicaHost
 from cluster.node.replicas.replica import Replica
 from cluster.node.replicas.stand_ins import MAKE_TIMEOUTS_S
-from cluster.sim.deploy import zone_of
+from tests.helpers.database import zone_of
 from tests.sim.test_cluster import Scene
 
 

@@ -13,11 +13,12 @@ import pytest
 from cluster.gameday.machines.database import LOG, PAGES
 from cluster.gameday.machines.simulated import SimFiles
 from cluster.sim.client import NoAnswer, SimClient
-from cluster.sim.deploy import configs, peers, zone_of
+from cluster.sim.deploy import configs, peers
 from cluster.sim.network import LinkProfile
 from cluster.sim.simulation import Simulation
 from cluster.sim.world import SimWorld
 from cluster.world import DiskFailed
+from tests.helpers.database import zone_of
 
 
 def recovered_after_crash(seed: int, lose_unsynced: bool) -> bytes:

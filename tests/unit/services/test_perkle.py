@@ -42,8 +42,6 @@ def test_it_answers_as_a_sorted_list_whatever_its_past(steps: list[dict[bytes, b
         for key in asked:
             assert tree.get(key) == model.get(key)
             assert tree.floor(key) == max((row for row in rows if row[0] <= key), default=None)
-            assert tree.ceiling(key) == min((row for row in rows if row[0] >= key), default=None)
-            assert list(tree.between(key, b"\xff")) == [row for row in rows if key <= row[0] < b"\xff"]
             below = [row for row in rows if row[0].startswith(key)]
             assert list(tree.prefixed(key)) == below
             assert tree.digest(key) == Perkle(below).digest()

@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 
 from cluster.core.capacity.buckets import PARTITION, NodeBucket, PartitionBuckets
-from cluster.core.capacity.heat import COLD, Heat
+from cluster.core.capacity.heat import Heat
 from cluster.core.probes import probe
 from cluster.core.transactions import LEDGER
 from cluster.node import calls
@@ -55,10 +55,6 @@ class Admission:
         """By group: is told each key that is asked for, admitted or not, and whether it is to be written."""
         partitions.on_gone.append(lambda group: self._buckets.pop(group, None))
         partitions.rpc.register(calls.ALLOCATIONS, self._on_allocations, tuple[int, Allocations])
-
-    def heat(self, group: str) -> Heat:
-        """The read and write load on a group's local replica in the last reporting interval."""
-        return self.heats.get(group, COLD)
 
     def admit(self, partition: Partition, keys: Sequence[bytes], write: bool, units: float) -> bool | None:
         """Charge a request's minimum cost. Return whether it uses burst capacity, or None if it is throttled."""

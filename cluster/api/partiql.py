@@ -18,21 +18,20 @@ from cluster.api import delete_item, put_item, update_item
 from cluster.api.clauses import Clauses
 from cluster.api.fields import Field
 from cluster.api.operation import DataOperation, DataRequest, ServedTable, Services
-from cluster.api.query import storage_key
+from cluster.api.query import storage_key, storage_range
 from cluster.api.selection import ItemsRequest, Pages, RowSource, check_projected, find_source, rows_wanted
 from cluster.core import side
 from cluster.core.capacity.units import units_of
 from cluster.core.commands import Clause
 from cluster.core.errors import ApiError, in_older_words, invalid
-from cluster.core.expressions import key_conditions
 from cluster.core.expressions.conditions import holds
 from cluster.core.expressions.legacy import COMPARATORS, Comparison
 from cluster.core.expressions.projections import project
 from cluster.core.expressions.scope import lookup
 from cluster.core.expressions.values import kind_of, ordering
-from cluster.core.indexes import index_hash, local_prefix, projected_names
+from cluster.core.indexes import projected_names
 from cluster.core.items import Item, Value, normalise_value
-from cluster.core.keys import KeySchema, check_part, encode_hash
+from cluster.core.keys import KeySchema, check_part
 from cluster.core.partiql import clauses
 from cluster.core.partiql.nodes import (
     Between,
@@ -362,26 +361,14 @@ def _narrowed(part: _Part, filters: Sequence[Condition], source: RowSource) -> t
     ``s < 210 AND s > 200``, are among the filters."""
     if not part.conditions:
         return side.END, b""
-    low, high = _bounds(part, source)
+    low, high = storage_range(source, part.conditions)
     for sort in source.sorts:
         for node in filters:
             comparison = _key_condition(node, sort.name)
             if comparison is not None and all(kind_of(value) == sort.type for value in comparison.arguments):
-                start, end = _bounds(_Part({**part.conditions, sort.name: comparison}), source)
+                start, end = storage_range(source, {**part.conditions, sort.name: comparison})
                 low, high = max(low, start), min(high, end)
     return low, high
-
-
-def _bounds(part: _Part, source: RowSource) -> tuple[bytes, bytes]:
-    values = {name: one.arguments[0] for name, one in part.conditions.items()}
-    if source.index is not None and not source.local:
-        prefix = index_hash(source.index, values)
-    else:
-        own = source.schema.key.hash
-        prefix = encode_hash(own.type, values[own.name][own.type])
-        if source.index is not None:
-            prefix = local_prefix(prefix, source.index.number)
-    return key_conditions.bounds(prefix, part.conditions, source.sorts, items=source.index is None)
 
 
 def _is_one_item(part: _Part, source: RowSource) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from cluster.api.clauses import read_clauses
@@ -132,7 +133,18 @@ async def plan(query: Query, services: Services) -> bytes:
         )
     _check_keys(query, source)
     _check_attributes(wanted, source)
-    values = {name: one.arguments[0] for name, one in query.conditions.items()}
+    start, end = storage_range(source, query.conditions)
+    reverse = wanted.body.get("ScanIndexForward") is False
+    if wanted.start is not None:
+        last = storage_key(source, wanted.start)
+        start, end = (start, min(end, last)) if reverse else (max(start, last + b"\0"), end)
+    # A range within one collection, or one local index of it, holds rows of one kind: there is nothing to leave out.
+    return await Pages(services, source, wanted).read(start, end, reverse=reverse, local=ANY)
+
+
+def storage_range(source: RowSource, conditions: Mapping[str, Comparison]) -> tuple[bytes, bytes]:
+    """The range of storage keys, in a table or index, that these key conditions select."""
+    values = {name: one.arguments[0] for name, one in conditions.items()}
     if source.index is not None and not source.local:
         prefix = index_hash(source.index, values)
     else:
@@ -140,13 +152,7 @@ async def plan(query: Query, services: Services) -> bytes:
         prefix = encode_hash(own.type, values[own.name][own.type])
         if source.index is not None:
             prefix = local_prefix(prefix, source.index.number)
-    start, end = key_conditions.bounds(prefix, query.conditions, source.sorts, items=source.index is None)
-    reverse = wanted.body.get("ScanIndexForward") is False
-    if wanted.start is not None:
-        last = storage_key(source, wanted.start)
-        start, end = (start, min(end, last)) if reverse else (max(start, last + b"\0"), end)
-    # A range within one collection, or one local index of it, holds rows of one kind: there is nothing to leave out.
-    return await Pages(services, source, wanted).read(start, end, reverse=reverse, local=ANY)
+    return key_conditions.bounds(prefix, conditions, source.sorts, items=source.index is None)
 
 
 def storage_key(source: RowSource, item: Item) -> bytes:

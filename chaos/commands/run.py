@@ -29,7 +29,6 @@ from chaos.commands.following.receivers import Receivers
 from chaos.commands.following.run_page import NAME as LIVE_PAGE
 from chaos.commands.following.run_page import RunPage
 from chaos.commands.operating.accept import AcceptOption
-from chaos.commands.operating.catalogue import require_playbook
 from chaos.commands.operating.cpu_weight import CpuWeight, weighted_for
 from chaos.commands.operating.environment import RunningOption, TargetsOption, ValuesOption, environment_of
 from chaos.commands.repeat import repeat
@@ -40,6 +39,7 @@ from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.docker import engine
 from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.playbook.catalogue import catalogue
 from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
 from chaos.search.result import REPEATS_MAX
@@ -53,6 +53,22 @@ NO_PAGE = "--port and --public-url are for a live page, and this run has none"
 USE_DASHBOARD = "Start 'blackstart dashboard' instead."
 
 app = typer.Typer(add_completion=False)
+
+
+def require_playbook(playbook: str) -> str:
+    """The callback of a playbook argument. Without one, it lists the catalogue and raises :class:`InputError`."""
+    if playbook:
+        return playbook
+    themes, people = catalogue(), console()
+    width = max(len(entry.name) for entries in themes.values() for entry in entries)
+    for theme, entries in themes.items():
+        people.print(f"[bold]{theme}:[/bold]")
+        for name, title in entries:
+            people.print(escape(f"  {name:<{width}}  {title}"), soft_wrap=True)
+        people.print()
+    hint = "Give a file or one of these names: 'blackstart run NAME' plays it, 'blackstart plan NAME' describes it."
+    raise InputError("Missing argument 'playbook'.", hint=hint)
+
 
 PlaybookArgument = Annotated[
     str,

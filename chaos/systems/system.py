@@ -5,11 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from blackstart._shared.background import in_background
 from blackstart.errors import Deviation
+from blackstart.nodes import NodeRef
 from blackstart.system import Summary, System
 from chaos.alerts.watches import watches_of
 from chaos.engine.host_sampler import Unmarked
@@ -45,7 +47,6 @@ from chaos.systems.locks import refuse_taken
 from chaos.systems.locustfile import LocustLoad
 from chaos.systems.logs import NodeLogs
 from chaos.systems.moments import Moments
-from chaos.systems.placement import MovingNodes
 from chaos.systems.plug_in import call
 from chaos.systems.promises import history_checks, promises_of
 from chaos.systems.resolve import ResolvedTargets, system_on
@@ -74,6 +75,19 @@ def _unmarked(targets: TargetFile, record: TargetRecord, *, on_copy: bool) -> Un
 
 def _is_over(fault: Injection) -> bool:
     return isinstance(fault, PreparedFault) and fault.is_over()
+
+
+@dataclass(frozen=True)
+class MovingNodes:
+    """The nodes of a plan where an orchestrator has placed them now: a :class:`chaos.engine.system.Placement`."""
+
+    machine: Orchestrated
+    planned: Sequence[NodeRef]
+    over_budget: Callable[[Collection[str]], str]
+
+    def nodes(self) -> list[NodeRef]:
+        locations = self.machine.locate()
+        return [node._replace(az=locations[node.name].az, rack=locations[node.name].rack) for node in self.planned]
 
 
 class ExternalSystem(InstrumentedSystem):

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 from urllib.parse import unquote
 
-from blackstart._shared.masking.by_position import SECRET_VARIABLE
+from blackstart._shared.masking.position import SECRET_VARIABLE
 from chaos.audit.copy.project import Project, literal
 from chaos.audit.model.layout import Layout
 from chaos.audit.planning.series import tiers

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from blackstart._shared.home import write_private
-from blackstart._shared.masking.by_position import credentials_in
+from blackstart._shared.masking.position import credentials_in
 from blackstart._shared.phrases import counted
 from blackstart.capabilities import Clients, Kill, Power, Program
 from blackstart.change import Change, Lease, Step, step

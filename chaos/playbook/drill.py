@@ -7,7 +7,7 @@ from typing import Annotated, Literal, get_args
 
 from pydantic import Field, field_validator
 
-from blackstart._shared.masking.by_position import without_passwords
+from blackstart._shared.masking.position import without_passwords
 from blackstart.options import Strict
 from chaos.faults.fields import VARIABLE_PATTERN, Exact, HumanTime
 from chaos.machines.players_files import DEPLOY, FILE, FIRST_VERSION, HISTORY

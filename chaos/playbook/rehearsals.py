@@ -8,7 +8,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field, model_validator
 
-from blackstart._shared.masking.by_position import without_passwords
+from blackstart._shared.masking.position import without_passwords
 from blackstart.errors import InputError
 from blackstart.nodes import NodeRef
 from blackstart.options import Strict

@@ -16,7 +16,7 @@ from blackstart._shared.documents.problems import DocumentError, Path, dotted, s
 from blackstart._shared.documents.schema import Schema
 from blackstart._shared.documents.source import VALUES_MAX
 from blackstart._shared.documents.units import DURATION_PATTERN, SIZE_PATTERN, format_duration, format_size
-from blackstart._shared.masking.by_position import is_secret
+from blackstart._shared.masking.position import is_secret
 from blackstart._shared.masking.refusals import Masker
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from blackstart._shared.documents.schema import Schema, Shape, fold, is_free_tex
 from blackstart._shared.documents.source import VALUES_MAX
 from blackstart._shared.documents.units import DURATION_PATTERN
 from blackstart._shared.documents.variables import MissingVariable, UnclosedVariable, Variables
-from blackstart._shared.masking.by_position import is_secret
+from blackstart._shared.masking.position import is_secret
 from blackstart._shared.masking.refusals import masked_text
 
 DEPTH_MAX = 32

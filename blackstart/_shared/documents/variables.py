@@ -12,8 +12,8 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from blackstart._shared.documents.problems import DocumentError, suggest
-from blackstart._shared.masking.by_position import SECRET_VARIABLE
 from blackstart._shared.masking.known import KNOWN, PASSWORD
+from blackstart._shared.masking.position import SECRET_VARIABLE
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_]*"
 _USE = re.compile(rf"\$\$\{{|\$\{{({_NAME})(?:(:-)([^}}]*))?(\}})?")

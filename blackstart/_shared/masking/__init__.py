@@ -3,7 +3,7 @@
 A secret is what came from a variable, or what stands where a password does. Hosts, ports and names are none.
 
 ========= =======================================================================================================
-places    recognises a password by its place: in a field, a URL, a command or a container's variable
+position  recognises a password by its position: in a field, a URL, a command or a container's variable
 values    replaces the secrets that it is given, in each of their spellings
 known     those of this process. The terminal, a run's timeline, its plan and its verdict pass through them
 files     learns them from each file that is read, and gives its content back as it may be stored

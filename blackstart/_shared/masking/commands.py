@@ -6,8 +6,8 @@ import re
 import shlex
 from collections.abc import Collection, Sequence
 
-from blackstart._shared.masking.by_position import MASK, credentials_in
 from blackstart._shared.masking.known import redacted
+from blackstart._shared.masking.position import MASK, credentials_in
 from blackstart._shared.masking.values import LENGTH_MIN, masked
 from blackstart._shared.phrases import printable, truncated
 

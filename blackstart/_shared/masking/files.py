@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 
 from blackstart._shared.documents.problems import Path
 from blackstart._shared.documents.variables import Variables, escape
-from blackstart._shared.masking.by_position import MASK, SECRET_VARIABLE, is_secret, passwords_in, without_passwords
 from blackstart._shared.masking.known import KNOWN, PASSWORD
+from blackstart._shared.masking.position import MASK, SECRET_VARIABLE, is_secret, passwords_in, without_passwords
 from blackstart._shared.masking.values import SWITCHES, URL, secrets_of
 
 _NAMES = re.compile(

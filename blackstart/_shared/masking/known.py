@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Iterable, Mapping
 
-from blackstart._shared.masking.by_position import passwords_in, without_passwords
+from blackstart._shared.masking.position import passwords_in, without_passwords
 from blackstart._shared.masking.values import hidden, is_ordinary, masked, secrets_of
 
 HANDED_ON = "BLACKSTART_SECRETS"

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from blackstart._shared.masking.by_position import MASK, SECRET_GROUP, SECRET_WORD, is_secret
+from blackstart._shared.masking.position import MASK, SECRET_GROUP, SECRET_WORD, is_secret
 from blackstart._shared.masking.values import hidden, masked, with_names
 
 _INTRODUCED = re.compile(

@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from urllib.parse import quote, quote_plus, unquote
 
-from blackstart._shared.masking.by_position import MASK
+from blackstart._shared.masking.position import MASK
 
 Secrets = Mapping[str, str]
 """Each text that would give a secret away, with what stands in its place."""

@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 import yaml
 
 from blackstart._shared.documents.problems import suggest
-from blackstart._shared.masking.by_position import credentials_in
 from blackstart._shared.masking.known import redacted
+from blackstart._shared.masking.position import credentials_in
 from blackstart.errors import InputError
 from chaos.machines.docker.compose import compose_command, is_compose_1
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from blackstart._shared.masking.by_position import passwords_in, without_passwords
 from blackstart._shared.masking.known import redacted
+from blackstart._shared.masking.position import passwords_in, without_passwords
 from blackstart.errors import InputError
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.judging.explanations import alarming_lines

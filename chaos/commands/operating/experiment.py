@@ -15,8 +15,8 @@ from typing import Annotated, Any
 import typer
 
 from blackstart._shared.documents.variables import settings
-from blackstart._shared.masking.by_position import credentials_in
 from blackstart._shared.masking.known import KNOWN
+from blackstart._shared.masking.position import credentials_in
 from blackstart.errors import InputError
 from chaos.commands.operating.accept import AcceptOption
 from chaos.commands.operating.journal_claims import decision_on

@@ -15,7 +15,7 @@ from typing import Any
 import docker.errors
 from msgspec.structs import replace
 
-from blackstart._shared.masking.by_position import credentials_in
+from blackstart._shared.masking.position import credentials_in
 from blackstart.machine import POLL_S, HealthCheck, Machine, MachineNode
 from chaos.machines.agent import processes
 from chaos.machines.agent.processes import Process

@@ -4,6 +4,6 @@
 game day's load then pass the zone over, and :mod:`.leaders` has the control plane move its leaders. Canaries go on
 probing it, so no alarm clears for that.
 
-A cluster that stays has its shift in a file (:mod:`.standing`), which its monitor or a person writes. A game day that
-asks for it has its own (:mod:`.day`).
+A cluster that stays has its shift in a file (:mod:`cluster.supervisor.shift`), which its monitor or a person writes. A
+game day that asks for it has its own (:mod:`.day`).
 """

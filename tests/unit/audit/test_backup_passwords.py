@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from blackstart._shared.masking.by_position import without_passwords
 from blackstart._shared.masking.known import redacted
+from blackstart._shared.masking.position import without_passwords
 from chaos.actions import Planned
 from chaos.audit.copy.document import Copy
 from chaos.audit.copy.project import Project

@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from blackstart._shared.masking.by_position import credentials_in
 from blackstart._shared.masking.known import redacted
+from blackstart._shared.masking.position import credentials_in
 from chaos.systems.logs import NodeLogs
 from reports.render.logs import LINES_A_NODE, excerpts, remarks, unusual
 from reports.rundir import CheckResult, FaultRecord, Verdict

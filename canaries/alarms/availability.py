@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from canaries.model.counts import REFUSALS, RESULTS, Result
 
-Place = tuple[str, str]
+ZonePair = tuple[str, str]
 """The canary's zone and the endpoint's zone."""
 Cell = tuple[str, str, str]
 """A place and an operation."""
@@ -63,7 +63,7 @@ class Window:
 
     begin_s: float
     end_s: float
-    counts: dict[Place, Count] = field(default_factory=dict)
+    counts: dict[ZonePair, Count] = field(default_factory=dict)
     cells: dict[Cell, Timed] = field(default_factory=dict)
     results: dict[tuple[str, str, Result], int] = field(default_factory=dict)
     """By endpoint's zone, operation and result; a window that was stored has none."""

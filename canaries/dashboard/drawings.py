@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from canaries.alarms.availability import Place
+from canaries.alarms.availability import ZonePair
 from canaries.dashboard.recent import lately_of
 from canaries.dashboard.seconds import percentile_of
 from canaries.dashboard.state import PageState
@@ -126,9 +126,9 @@ def column_of(state: PageState, begin: int, width: int, zones: Sequence[str], ro
     return column
 
 
-def by_pair(state: PageState) -> dict[Place, Counts]:
+def by_pair(state: PageState) -> dict[ZonePair, Counts]:
     """Per-second counts of sent and good probes, by (canary, endpoint's zone)."""
-    pairs: dict[Place, Counts] = {}
+    pairs: dict[ZonePair, Counts] = {}
     for number, second in state.seconds.items():
         for pair, count in second.probes.items():
             pairs.setdefault(pair, {})[number] = count

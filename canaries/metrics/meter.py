@@ -16,7 +16,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from blackstart._shared.prometheus import MetricFamily, MetricSample, exposition
-from canaries.alarms.availability import Cell, Count, Place, Window
+from canaries.alarms.availability import Cell, Count, Window, ZonePair
 from canaries.checks.rounds import BAD, FAIL, GOOD, UNKNOWN
 from canaries.history.phases import phases_of
 from canaries.metrics.budgets import budget_families
@@ -88,7 +88,7 @@ class Meter:
         self._times: dict[tuple[str, str], Histogram] = defaultdict(Histogram)
         self._phases: dict[tuple[str, str, str], Histogram] = defaultdict(Histogram)
         self._readings: tuple[SourceReading, ...] = ()
-        self._places: set[Place] = set()
+        self._places: set[ZonePair] = set()
         self._newest: dict[str, float] = {}
         self._window: Window | None = None
         self._alarms: tuple[AlarmSeen, ...] = ()
@@ -143,7 +143,7 @@ class Meter:
         with self._lock:
             return exposition(self._families())
 
-    def _place(self, canary: str, az: str) -> Place:
+    def _place(self, canary: str, az: str) -> ZonePair:
         if (canary, az) not in self._places:
             if len(self._places) >= PLACES_MAX + len(self.steps):
                 canary = az = OTHERS

@@ -86,7 +86,7 @@ Times = Annotated[
     WithJsonSchema({"type": "string", "pattern": rf"^\s*{_TIME}(\s+{_TIME})*\s*$"}),
 ]
 States = Annotated[Runs[bool], BeforeValidator(_states), _text(_STATE, {"type": "boolean"})]
-Place = Annotated[str, AfterValidator(_place)]
+ProbeSelector = Annotated[str, AfterValidator(_place)]
 Length = Annotated[Seconds, AfterValidator(_window)]
 
 
@@ -98,11 +98,11 @@ class Case(Strict):
     probes: int = Field(
         default=1000, ge=1, le=1_000_000, description="of each operation, in each zone and each window with data"
     )
-    availability: dict[Place, Shares] = Field(
+    availability: dict[ProbeSelector, Shares] = Field(
         min_length=1,
         description="by zone or endpoint, window by window: {a: 1, b: 1*3 0*5 _*2 99%}; b/put is one operation",
     )
-    latency: dict[Place, Times] = Field(
+    latency: dict[ProbeSelector, Times] = Field(
         default={}, description="how long the good answers take, in the same way: {b: 20ms*3 2s*5}; else no time"
     )
     alarms: dict[str, States] = Field(

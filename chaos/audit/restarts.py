@@ -11,7 +11,7 @@ from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.copy.startup import POLL_S
 from chaos.audit.data.store_discovery import connect, message_of
 from chaos.audit.load.requesting import await_load
-from chaos.audit.model.layout import Layout, Place
+from chaos.audit.model.layout import Layout, VolumeRef
 from chaos.machines.agent.host import HostError
 from chaos.machines.errors import RuntimeFailed
 from chaos.systems.troubles import Cause, Trouble
@@ -62,15 +62,15 @@ class Restarts:
         if not self.troubles(self._layout.services, CHECK_S):
             await_load(self._sandbox, self._layout.traffic)
 
-    def save(self, places: Sequence[Place]) -> None:
+    def save(self, places: Sequence[VolumeRef]) -> None:
         """Keep the state of some volumes. Their services are stopped meanwhile, so that they write everything out."""
         self._with_disks(places, self._sandbox.save_disk)
 
-    def restore(self, places: Sequence[Place]) -> None:
+    def restore(self, places: Sequence[VolumeRef]) -> None:
         """Put the volumes back to that state. As in a power cut, the other services keep running."""
         self._with_disks(places, self._sandbox.restore_disk)
 
-    def _with_disks(self, places: Sequence[Place], work: Callable[[str], None]) -> None:
+    def _with_disks(self, places: Sequence[VolumeRef], work: Callable[[str], None]) -> None:
         storage = self._sandbox.storage
         users = {name for name, _ in places}
         volumes = set()

@@ -16,7 +16,7 @@ from typing import Any, Literal
 
 from blackstart.capabilities import Damage, DataFiles
 
-Place = Literal["btree", "log", "archive"]
+DamageSite = Literal["btree", "log", "archive"]
 Mode = Literal["bit-flip", "chunk-copy", "old-chunk", "truncate", "helix"]
 
 SECTOR_BYTES = 512
@@ -28,7 +28,7 @@ HASH_BYTES = 16
 class DamageRequest:
     """The options of a ``bit-rot`` action, from which the corruption of a node's files is computed."""
 
-    place: Place
+    place: DamageSite
     mode: Mode
     of: str
     """Table or group to choose from; empty for any group of a table."""

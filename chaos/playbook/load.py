@@ -49,7 +49,7 @@ KIND = DocumentKind(
 )
 
 
-Place = tuple[str | int, ...]
+FieldPath = tuple[str | int, ...]
 SelectorCheck = Callable[[Path, Variables | None, Document], list[str]]
 """Reports the selectors that match no node, given a playbook's directory, variables and content."""
 
@@ -128,7 +128,7 @@ def unknown_targets(document: Document) -> list[str]:
     return problems
 
 
-def _written_actions(actions: object, place: Place) -> Iterator[tuple[Place, dict[str, Any]]]:
+def _written_actions(actions: object, place: FieldPath) -> Iterator[tuple[FieldPath, dict[str, Any]]]:
     """Each action with its place in the document, also the faults of a ``one-of``."""
     for index, action in enumerate(actions if isinstance(actions, list) else ()):
         if isinstance(action, dict):
@@ -139,7 +139,7 @@ def _written_actions(actions: object, place: Place) -> Iterator[tuple[Place, dic
 def ambiguous_times(playbook: Playbook, document: Document) -> Iterator[str]:
     """In a drill people take minutes, and ``1:30`` may be hours if the run can last so long."""
     units = ("m",) if playbook.is_drill else ()
-    written: list[tuple[Place, Any, tuple[str, ...]]]
+    written: list[tuple[FieldPath, Any, tuple[str, ...]]]
     written = [(("safety", "max-duration"), document.value.get("safety", {}), units)]
     for place, action in _written_actions(document.value["method"], ("method",)):
         written += [((*place, "at"), action, ()), ((*place, "for"), action, units)]

@@ -58,7 +58,7 @@ STANDING_MAX = 64
 NUMBERED_MAX = 10_000
 """Calls whose further attempts are known for what they are."""
 
-Place = tuple[str, str]
+ItemRef = tuple[str, str]
 """A table, and the partition key's value as text: empty where the request names no single item."""
 
 
@@ -122,7 +122,7 @@ class Asked(NamedTuple):
     """The properties of a request that API fault rules are matched against."""
 
     operation: str
-    places: tuple[Place, ...]
+    places: tuple[ItemRef, ...]
     call: str = ""
     """The same for all attempts of one call; empty where the client does not say."""
     attempt: int = 1

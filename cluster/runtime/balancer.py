@@ -20,7 +20,7 @@ from pathlib import Path
 import msgspec
 
 from blackstart._shared.files import replace_file
-from cluster.runtime.forwarder import DiversionFile, Place, forward
+from cluster.runtime.forwarder import DiversionFile, HostPort, forward
 from cluster.runtime.shift import read_shift
 from reports.rundir.clock import boot_s
 
@@ -37,7 +37,7 @@ class Target(msgspec.Struct, frozen=True):
     """A router. ``address`` is its own, by which a deployment names it."""
 
     zone: str
-    place: Place
+    place: HostPort
     address: str = ""
 
 
@@ -126,7 +126,7 @@ class Balancer:
             self._routers, key=lambda router: (self._zones.index(router.target.zone) - own) % len(self._zones)
         )
 
-    def _place_among(self, routers: Sequence[Router]) -> Place:
+    def _place_among(self, routers: Sequence[Router]) -> HostPort:
         """A zone that is left still serves if no other does."""
         return min(routers, key=lambda it: (not self._serves(it), it.target.zone == self._left)).target.place
 

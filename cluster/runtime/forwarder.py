@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from cluster.runtime.state import ClusterState
 
-Place = tuple[str, int]
+HostPort = tuple[str, int]
 
 LISTENING = "listening"
 CHUNK = 1 << 16
@@ -30,7 +30,7 @@ REREAD_S = 0.05
 REQUEST_LINE_END = b" HTTP/1.1\r\n"
 
 
-def routers_of(record: ClusterState, http_port: int) -> dict[int, Place]:
+def routers_of(record: ClusterState, http_port: int) -> dict[int, HostPort]:
     """Map each published port to its router's address, for the forwarder's command line."""
     found = [(record.port_of(az), record.published_router(az)) for az in record.endpoints]
     return {port: (router.address, http_port) for port, router in found if port and router}
@@ -44,7 +44,7 @@ class DiversionFile:
         self._known: dict[str, str] = {}
         self._until = 0.0
 
-    def place_of(self, address: str, port: int) -> Place:
+    def place_of(self, address: str, port: int) -> HostPort:
         if (now := time.monotonic()) >= self._until:
             self._until = now + REREAD_S
             try:
@@ -57,7 +57,9 @@ class DiversionFile:
 class Relay:
     """Proxies one client connection. SDKs keep connections open, so a redirect takes effect between two requests."""
 
-    def __init__(self, router: Callable[[], Place], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def __init__(
+        self, router: Callable[[], HostPort], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         self._router = router
         self._reader = reader
         self._writer = writer
@@ -86,7 +88,7 @@ class Relay:
             answers.cancel()
             to_there.transport.abort()
 
-    async def _answers(self, there: asyncio.StreamReader, place: Place) -> None:
+    async def _answers(self, there: asyncio.StreamReader, place: HostPort) -> None:
         try:
             while data := await there.read(CHUNK):
                 if self._unanswered == 1:
@@ -101,7 +103,7 @@ class Relay:
             self._writer.transport.abort()  # who waits for an answer must not wait for one that cannot come
 
 
-async def forward(router: Callable[[], Place], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def forward(router: Callable[[], HostPort], reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Serve a client. Its connection is closed at once where the router does not answer, or either side resets."""
     relay, request = Relay(router, reader, writer), b""
     try:

@@ -15,7 +15,7 @@ from blackstart._shared.documents import source
 from blackstart._shared.documents.check import DocumentKind
 from blackstart._shared.documents.plain import Seconds
 from blackstart._shared.documents.problems import DocumentError, in_order, suggest
-from blackstart._shared.documents.problems import Path as Place
+from blackstart._shared.documents.problems import Path as FieldPath
 from blackstart._shared.documents.schema import JSON
 from blackstart._shared.documents.variables import Variables
 from blackstart._shared.masking.values import with_names
@@ -311,7 +311,7 @@ class Journey(Block):
         return not request.sent_names().isdisjoint({*OF_A_WRITE, *self.captured_by_write()})
 
 
-Problems = Iterator[tuple[Place, str]]
+Problems = Iterator[tuple[FieldPath, str]]
 
 
 def _problems_of(journey: Journey) -> Problems:
@@ -334,7 +334,7 @@ def _problems_of(journey: Journey) -> Problems:
 
 
 def _misplaced_hosts(journey: Journey) -> Problems:
-    places: list[tuple[Place, Request | None]] = [(("read",), journey.read), (("list",), journey.list_)]
+    places: list[tuple[FieldPath, Request | None]] = [(("read",), journey.read), (("list",), journey.list_)]
     sections: dict[str, Sequence[Request]] = {"setup": journey.setup, "write": journey.write, "delete": journey.delete}
     for section, requests in sections.items():
         places += [((section, number), request) for number, request in enumerate(requests)]
@@ -375,7 +375,7 @@ def _follow(requests: Sequence[Request], section: str, known: set[str]) -> Probl
         known.update(request.capture)
 
 
-def _not_among(names: set[str], known: set[str], place: Place) -> Problems:
+def _not_among(names: set[str], known: set[str], place: FieldPath) -> Problems:
     for name in sorted(names - known):
         hint = suggest(name, sorted(known)).removesuffix("?")
         yield place, f"{{{name}}} is not captured before{hint}. For that very text, write {{{{{name}}}"

@@ -10,13 +10,13 @@ from chaos.audit.auditing.scheduler import Turns
 from chaos.audit.controls import coverage, scope
 from chaos.audit.controls.baseline import try_restart
 from chaos.audit.controls.planting import plant_loss
-from chaos.audit.model.layout import Place
+from chaos.audit.model.layout import VolumeRef
 from chaos.audit.planning.gaps import Gap
 from chaos.audit.planning.series import Experiment
 from chaos.audit.playing.runner import Runner
 from reports.judges.audit import Control
 
-Group = Sequence[Place]
+Group = Sequence[VolumeRef]
 
 
 class Controls:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from blackstart._shared.phrases import listed
 from blackstart.excuses import Excuse
 from chaos.audit.controls.scope import is_counted_queue
-from chaos.audit.model.layout import Layout, Place
+from chaos.audit.model.layout import Layout, VolumeRef
 from chaos.audit.planning.gaps import Gap, on_volume
 from reports.judges.audit import Control, volumes_in_words
 
@@ -27,7 +27,7 @@ def replace_gaps(known: Sequence[Gap], controls: Sequence[Control], layout: Layo
     return [gap for gap in known if gap.what not in settled], [*gaps.values(), *_of_journeys(controls, layout)]
 
 
-def _label_of(place: Place, layout: Layout) -> str:
+def _label_of(place: VolumeRef, layout: Layout) -> str:
     name, path = place
     if layout.store_of(name) is None:
         return f"volume:{name}:{path}"
@@ -36,7 +36,7 @@ def _label_of(place: Place, layout: Layout) -> str:
     return f"writes:{name}"
 
 
-def _of_volume(place: Place, control: Control, controls: Sequence[Control], layout: Layout) -> Gap:
+def _of_volume(place: VolumeRef, control: Control, controls: Sequence[Control], layout: Layout) -> Gap:
     name, _ = place
     why = f"no journey noticed a planted loss of {volumes_in_words([place])}: {_cause(control, controls, layout)}"
     if is_counted_queue([place], layout):
@@ -44,12 +44,12 @@ def _of_volume(place: Place, control: Control, controls: Sequence[Control], layo
     return Gap(_label_of(place, layout), why, on_volume(name))
 
 
-def of_queues(unplayed: Sequence[Sequence[Place]], layout: Layout) -> list[Gap]:
+def of_queues(unplayed: Sequence[Sequence[VolumeRef]], layout: Layout) -> list[Gap]:
     """The excused gaps of the queues among some groups of volumes that have had no control."""
     return [_of_queue(group[0], layout) for group in unplayed if is_counted_queue(group, layout)]
 
 
-def _of_queue(place: Place, layout: Layout) -> Gap:
+def _of_queue(place: VolumeRef, layout: Layout) -> Gap:
     name, _ = place
     why = f"{name} is a queue, so its losses are counted with the audit's own writes"
     return Gap(_label_of(place, layout), why, on_volume(name), Excuse.DRAINED_QUEUE.of(why))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from blackstart.errors import Deviation
 from chaos.audit.controls.writing import PATIENCE_S, ControlWriter
-from chaos.audit.model.layout import Place
+from chaos.audit.model.layout import VolumeRef
 from chaos.audit.playing.runner import Runner
 from loadgen.journey.final_reads import Sightings
 from loadgen.journey.list_gaps import SAME_TIME_S
@@ -38,7 +38,7 @@ class Writes(NamedTuple):
     """Both are lost. Only these have been read before, as the load reads some."""
 
 
-def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
+def plant_loss(runner: Runner, places: Sequence[VolumeRef]) -> Control:
     """Play the control of one group of volumes, on a fresh copy. That is dirty afterwards."""
     began_s, traffic = boot_s(), runner.layout.traffic
     control = _play(runner, places, "to see whether the journeys notice", is_patient=False)
@@ -50,7 +50,7 @@ def plant_loss(runner: Runner, places: Sequence[Place]) -> Control:
     return control
 
 
-def _play(runner: Runner, places: Sequence[Place], why: str, *, is_patient: bool) -> Control:
+def _play(runner: Runner, places: Sequence[VolumeRef], why: str, *, is_patient: bool) -> Control:
     control = Control(volumes=list(places))
     runner.make_fresh()
     runner.mark_dirty()

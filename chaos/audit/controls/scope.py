@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from chaos.audit.model.layout import Layout, Link, Place, reachable
+from chaos.audit.model.layout import Layout, Link, VolumeRef, reachable
 from chaos.audit.planning.series import RESTORE_EXPERIMENT, SURGE_EXPERIMENT, Experiment
 
 
-def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[Place]]:
+def volume_groups(layout: Layout, left_out: Collection[str] = ()) -> list[list[VolumeRef]]:
     """The volumes with data, in groups that must go back together; those of stores first."""
-    groups: list[list[Place]] = []
+    groups: list[list[VolumeRef]] = []
     for name, service in layout.services.items():
         if name in left_out or (service.store is not None and not service.store.keeps_data):
             continue
@@ -30,8 +30,8 @@ def needs_journeys(layout: Layout, experiments: Sequence[Experiment] | None) -> 
 
 
 def needed_groups(
-    groups: Sequence[list[Place]], layout: Layout, experiments: Sequence[Experiment] | None
-) -> list[list[Place]]:
+    groups: Sequence[list[VolumeRef]], layout: Layout, experiments: Sequence[Experiment] | None
+) -> list[list[VolumeRef]]:
     """The groups of volumes whose data a journey must judge in one of the experiments. None stands for any fault."""
     judged = [group for group in groups if not is_counted_queue(group, layout)]
     if experiments is None or RESTORE_EXPERIMENT in experiments:
@@ -43,7 +43,7 @@ def needed_groups(
     return [group for group in judged if not struck.isdisjoint(group)]
 
 
-def is_counted_queue(group: Sequence[Place], layout: Layout) -> bool:
+def is_counted_queue(group: Sequence[VolumeRef], layout: Layout) -> bool:
     """Whether the volumes are a queue's, whose losses the audit counts with writes of its own."""
     for name, _ in group:
         store = layout.store_of(name)
@@ -52,7 +52,7 @@ def is_counted_queue(group: Sequence[Place], layout: Layout) -> bool:
     return True
 
 
-def _with_place(groups: list[list[Place]], place: Place, layout: Layout) -> list[list[Place]]:
+def _with_place(groups: list[list[VolumeRef]], place: VolumeRef, layout: Layout) -> list[list[VolumeRef]]:
     others, joined = [], [place]
     for group in groups:
         if any(_belong_together(place, member, layout) for member in group):
@@ -62,7 +62,7 @@ def _with_place(groups: list[list[Place]], place: Place, layout: Layout) -> list
     return [*others, sorted(joined)]
 
 
-def _belong_together(first: Place, second: Place, layout: Layout) -> bool:
+def _belong_together(first: VolumeRef, second: VolumeRef, layout: Layout) -> bool:
     """A store would not start with its log ahead of its tables, and a replica would bring back what another lost."""
     (name, path), (other, other_path) = first, second
     store, other_store = layout.store_of(name), layout.store_of(other)

@@ -17,7 +17,7 @@ from reports.judges.harm.work import is_work
 
 Link = tuple[str, str]
 """A service, and one that it calls."""
-Place = tuple[str, str]
+VolumeRef = tuple[str, str]
 """A service, and the path of one of its volumes."""
 ROUTE_RATE = 5.0
 WRITE_RATE_MAX = 50.0
@@ -234,7 +234,7 @@ class Layout:
     """None without alerting rules, or without a load to measure harm."""
     callers_and_caches: Sequence[Sequence[str]] = ()
     """The services that are restarted before the journeys' writes are read again, in the order of their start."""
-    journeys_data: set[Place] = field(default_factory=set)
+    journeys_data: set[VolumeRef] = field(default_factory=set)
     """The volumes whose planted loss a journey has noticed. Only of these are the journeys a test."""
     rehearsals: Rehearsals = NONE
 

@@ -18,7 +18,7 @@ from chaos.audit.copy.release import Release
 from chaos.audit.data.files import EVER
 from chaos.audit.judging.explanations import alarming_lines
 from chaos.audit.load.journeys import Trials
-from chaos.audit.model.layout import Place
+from chaos.audit.model.layout import VolumeRef
 from chaos.audit.rehearsals import volumes
 from chaos.audit.rehearsals.rehearsal import Refuted, Rehearsal, Setting
 from chaos.audit.rehearsals.remains import remains_of
@@ -240,10 +240,10 @@ class Restore(Rehearsal):
 
     # The files.
 
-    def _all_files(self, places: Collection[Place]) -> dict[Place, Files]:
+    def _all_files(self, places: Collection[VolumeRef]) -> dict[VolumeRef, Files]:
         return {place: self._sandbox.contents(*place, EVER) for place in places}
 
-    def _compare(self, place: Place, files: Versions, *, is_read: bool) -> None:
+    def _compare(self, place: VolumeRef, files: Versions, *, is_read: bool) -> None:
         claim = ":".join([VOLUME, *place])
         if reasons := list(files.differences(is_read=is_read)):
             advice = "back the files up, or give a --journey that reads them"

@@ -12,7 +12,7 @@ from blackstart._shared.phrases import shortened
 from chaos.audit.copy.container import Content
 from chaos.audit.copy.sandbox import Sandbox
 from chaos.audit.data.files import EVER, File
-from chaos.audit.model.layout import Layout, Place
+from chaos.audit.model.layout import Layout, VolumeRef
 
 SQLITES_OWN = ("-wal", "-shm", "-journal")
 
@@ -54,7 +54,7 @@ class Versions(NamedTuple):
             yield f"the content of {shortened(changed)} differs after the restore"
 
 
-def places_to_compare(sandbox: Sandbox, layout: Layout) -> list[Place]:
+def places_to_compare(sandbox: Sandbox, layout: Layout) -> list[VolumeRef]:
     """One mount of everything that can be written to, that of a service rather than of a job.
 
     What stores write to is left out: one that the journeys do not test is a gap of its own.
@@ -71,7 +71,7 @@ def places_to_compare(sandbox: Sandbox, layout: Layout) -> list[Place]:
     return places
 
 
-def is_read(sandbox: Sandbox, layout: Layout, place: Place, with_data: Collection[Place]) -> bool:
+def is_read(sandbox: Sandbox, layout: Layout, place: VolumeRef, with_data: Collection[VolumeRef]) -> bool:
     """Whether a journey has noticed a planted loss at one of the compared places ``with_data``.
 
     Without controls, as in a user's playbook, it is known only if the writes can be nowhere else.
@@ -83,7 +83,7 @@ def is_read(sandbox: Sandbox, layout: Layout, place: Place, with_data: Collectio
     return not read.isdisjoint(disks_at(*place))
 
 
-def stores_in_doubt(sandbox: Sandbox, layout: Layout, with_data: Collection[Place]) -> list[Place]:
+def stores_in_doubt(sandbox: Sandbox, layout: Layout, with_data: Collection[VolumeRef]) -> list[VolumeRef]:
     """Without controls, the stores that a backup could forget unnoticed, since the writes may be elsewhere."""
     stores = _stores(sandbox, layout)
     if layout.journeys_data or len(stores) + len(with_data) == 1:
@@ -91,13 +91,13 @@ def stores_in_doubt(sandbox: Sandbox, layout: Layout, with_data: Collection[Plac
     return stores
 
 
-def _stores(sandbox: Sandbox, layout: Layout) -> list[Place]:
+def _stores(sandbox: Sandbox, layout: Layout) -> list[VolumeRef]:
     """The first volume of each store that has something to lose."""
     names = [name for name in layout.services if (store := layout.store_of(name)) and store.keeps_data]
     return [(name, path) for name in names for path in sandbox.storage.disks_of(name)[:1]]
 
 
-def written_data(sandbox: Sandbox, place: Place) -> Files:
+def written_data(sandbox: Sandbox, place: VolumeRef) -> Files:
     """The data at a place, without the files that a bind mount has brought from the project."""
     is_bind = sandbox.storage.is_from_host(*place)
     files = sandbox.contents(*place, sandbox.reset_wall_s if is_bind else EVER)

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from blackstart._shared.documents.problems import Path as Place
+from blackstart._shared.documents.problems import Path as FieldPath
 from blackstart._shared.documents.problems import nearest
 from blackstart._shared.documents.tree import Document
 from blackstart._shared.documents.variables import Variables
@@ -39,7 +39,7 @@ def misplaced(beside: Path, variables: Variables | None, document: Document) -> 
     return [problem for place, value in _selections(raw) for problem in _check(document, place, value, nodes)]
 
 
-def _selections(raw: dict[str, Any]) -> Iterator[tuple[Place, Any]]:
+def _selections(raw: dict[str, Any]) -> Iterator[tuple[FieldPath, Any]]:
     """Yield the path and value of each node selector in a raw playbook that must match at least one node."""
     targets, method = raw.get("targets"), raw.get("method")
     for name, spec in targets.items() if isinstance(targets, dict) else ():
@@ -51,7 +51,7 @@ def _selections(raw: dict[str, Any]) -> Iterator[tuple[Place, Any]]:
             yield ("method", index, "with", "from"), options["from"]
 
 
-def _check(document: Document, place: Place, value: Any, nodes: Sequence[Node]) -> list[str]:
+def _check(document: Document, place: FieldPath, value: Any, nodes: Sequence[Node]) -> list[str]:
     selectors = as_selectors(value)
     if not isinstance(selectors, list) or not all(
         isinstance(one, str) and re.fullmatch(SELECT_PATTERN, one) for one in selectors

@@ -70,7 +70,7 @@ SHARED = """
     loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
     reports/{__init__.py,conclude.py,rundir} reports/judges/{__init__.py,alarm_cause.py,canaries.py,checkers,comparing}
     reports/judges/{expectations.py,harm,judge.py,lost_writes.py,metrics.py,named_results.py,pressure.py,refusals.py}
-    reports/judges/{review,run_claims.py,stray_outages.py,system_report.py,table_outages.py,violations.py,words}
+    reports/judges/{review,run_claims.py,stray_outages.py,system_report.py,violations.py,words}
 """
 """What most steps go through. It is the subject of the two that play each way in to the product.
 

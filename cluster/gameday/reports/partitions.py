@@ -22,8 +22,8 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.core.keys import encode_hash
+from cluster.gameday.reports.table_outages import table_outages
 from reports.judges.metrics import ANSWERS_ONLY, WITHOUT_RECOVERY, is_good, write_gaps
-from reports.judges.table_outages import table_outages
 from reports.rundir import Chain, Event, FaultRecord, Operation, Recovery, Step
 from reports.rundir.history import CHANGES, keys_of
 

@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.gameday.reports.partitions import with_chains, write_outages
+from cluster.gameday.reports.table_outages import table_outages
 from reports.judges import metrics
 from reports.judges.expectations import Measurements, grade
 from reports.judges.refusals import Refusals
-from reports.judges.table_outages import table_outages
 from reports.judges.words import recovery_wording, wording
 from reports.rundir import FaultRecord, Plan, Verdict, locust
 from tests.helpers.report_synth import MS, operation

@@ -69,7 +69,7 @@ SHARED = """
     loadgen/{__init__.py,address.py,arrivals.py,distributions.py,driver.py,encoding.py,fleet.py,loop.py,plugin.py}
     loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
     reports/{__init__.py,conclude.py,rundir} reports/judges/{__init__.py,alarm_cause.py,canaries.py,checkers,comparing}
-    reports/judges/{expectations.py,harm,judge.py,lost_writes.py,metrics.py,named_results.py,pressure.py,refusals.py}
+    reports/judges/{expectations.py,harm,judge.py,lost_writes.py,metrics.py,pressure.py,refusals.py}
     reports/judges/{review,run_claims.py,stray_outages.py,system_report.py,violations.py,words}
 """
 """What most steps go through. It is the subject of the two that play each way in to the product.

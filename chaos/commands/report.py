@@ -29,7 +29,7 @@ from reports.conclude import publish, publish_draft, stored_verdict, unrepeatabl
 from reports.judges.checkers.registry import checks
 from reports.judges.comparing.figures import NOT_RECORDED
 from reports.judges.judge import Evidence, gather, judge
-from reports.judges.named_results import with_named_results
+from reports.judges.system_report import system_report_type
 from reports.render.markdown import markdown
 from reports.rundir import CheckResult, Plan, Verdict
 
@@ -63,8 +63,7 @@ def report(
     elif len(arguments) == 1 and (directory / SEARCH).exists():
         _draw_search(directory, as_json, as_markdown)
     elif as_markdown:
-        run = game_day(arguments[0])
-        print(markdown(with_named_results(stored_verdict(run), run.read_plan())))
+        _summarise(arguments[0])
     elif arguments[0] == "compare":
         if len(arguments) != 3:
             raise InputError("compare takes two run directories: blackstart report compare A B")
@@ -106,6 +105,13 @@ def recheck(
     if as_json:
         print(msgspec.json.encode(verdict).decode())
     raise typer.Exit(verdict.exit_code)
+
+
+def _summarise(run: str) -> None:
+    directory = game_day(run)
+    verdict, plan = stored_verdict(directory), directory.read_plan()
+    verdict = system_report_type(plan).with_named_results(verdict, plan)
+    print(markdown(verdict))
 
 
 def _show_rechecked(verdict: Verdict, evidence: Evidence, out: Console) -> None:

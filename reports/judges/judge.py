@@ -29,7 +29,6 @@ from reports.judges.drill import expectations as response_expectations
 from reports.judges.drill.incident import Sources, incident_in
 from reports.judges.drill.player_steps import STARTING, step_of
 from reports.judges.drill.secrecy import is_drill
-from reports.judges.named_results import with_named_results
 from reports.judges.pressure import HostPressure, Period
 from reports.judges.refusals import Refusals
 from reports.judges.run_claims import decided
@@ -193,7 +192,8 @@ def judge(
     verdict = decided(draft, plan, reason, gaps_of_run, accepted)
     if busy and verdict.verdict == "passed":
         verdict = decided(draft, plan, reason, [*gaps_of_run, _on_busy_host(pressure)], accepted)
-    return with_named_results(msgspec.structs.replace(verdict, why=_explanation(verdict, busy)), plan)
+    verdict = msgspec.structs.replace(verdict, why=_explanation(verdict, busy))
+    return evidence.system.with_named_results(verdict, plan)
 
 
 def _load(evidence: Evidence, locust: LocustResults | None, checks: Sequence[CheckResult]) -> LoadSummary:

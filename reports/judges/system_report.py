@@ -67,6 +67,11 @@ class SystemReport:
         """Add what only this system records, such as its elections."""
         return draft
 
+    @staticmethod
+    def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
+        """Add the results that sum up groups of checks, also to a verdict that an earlier release has stored."""
+        return verdict
+
     def failovers(self, fault: FaultRecord, verdict: Verdict) -> Mapping[str, Failover]:
         """The first change of leader that a fault brought to each partition."""
         return {}

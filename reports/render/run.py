@@ -15,7 +15,6 @@ from reports.judges.alerts.timeline import watched_in
 from reports.judges.checkers.registry import checks, run_checks
 from reports.judges.drill.account import Account
 from reports.judges.judge import Evidence, ending, gather
-from reports.judges.named_results import with_named_results
 from reports.judges.run_claims import decided
 from reports.judges.violations import times_of
 from reports.judges.words import wording
@@ -41,7 +40,7 @@ class ReportedRun:
         self.plan = evidence.plan
         _, stop_reason = ending(evidence.events, verdict.ended, verdict.stop_reason)
         self.verdict = replace(
-            with_named_results(verdict, self.plan),
+            evidence.system.with_named_results(verdict, self.plan),
             checks=[self._with_times(check) for check in verdict.checks],
             claims=verdict.claims or decided(verdict, self.plan).claims,
             stop_reason=stop_reason,

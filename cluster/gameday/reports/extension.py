@@ -8,7 +8,16 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from blackstart.system import Summary
-from cluster.gameday.reports import elections, failover, lessons, partitions, replacements, splits, throttling
+from cluster.gameday.reports import (
+    elections,
+    failover,
+    lessons,
+    named_results,
+    partitions,
+    replacements,
+    splits,
+    throttling,
+)
 from reports.judges.system_report import Failover, Sections, SystemReport
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
 from reports.rundir.logs import LogLine
@@ -48,6 +57,10 @@ class DatabaseReport(SystemReport):
             elections=elections.elections(self.node_events, self._places, draft.faults, draft.recovery),
             replacements=replacements.replacements(self.node_events, self._places),
         )
+
+    @staticmethod
+    def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
+        return named_results.with_named_results(verdict, plan)
 
     def failovers(self, fault: FaultRecord, verdict: Verdict) -> Mapping[str, Failover]:
         return failover.failovers(fault, verdict, self.node_events)

@@ -9,7 +9,7 @@ from reports.conclude import conclude
 from reports.judges.checkers.evidence import Check
 from reports.judges.checkers.registry import checks
 from reports.judges.judge import gather
-from reports.judges.named_results import with_named_results
+from reports.judges.system_report import system_report_type
 from reports.render.markdown import markdown
 from reports.render.opening import opening
 from reports.render.run import ReportedRun
@@ -24,7 +24,7 @@ def result(name, result="ok", looked_at=7, **more):
 
 
 def summed(*results, plan=OURS, **more):
-    return with_named_results(Verdict(verdict="passed", checks=list(results), **more), plan)
+    return system_report_type(plan).with_named_results(Verdict(verdict="passed", checks=list(results), **more), plan)
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_a_lost_ledger_is_not_told_as_undamaged_disks():
 
 def test_a_check_joins_by_naming_what_it_validates(monkeypatch):
     orders = Check(None, title="Orders", failure="orders are missing", validates="confirmed order")
-    monkeypatch.setattr("reports.judges.named_results.checks", lambda: {**checks(), "orders": orders})
+    monkeypatch.setattr("cluster.gameday.reports.named_results.checks", lambda: {**checks(), "orders": orders})
     validation = summed(result("durability"), result("orders", looked_at=1200)).logical_validation
     assert validation.checks == ["durability", "orders"]
     assert validation.why == "no violation in 7 acknowledged writes and 1,200 confirmed orders"

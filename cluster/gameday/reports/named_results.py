@@ -22,8 +22,8 @@ ENDED_EARLY = "the run ended early"
 
 
 def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
-    """The verdict with both results, unless it has them already or is about another system."""
-    if plan.foreign or verdict.logical_validation is not None:
+    """The verdict with both results, unless it has them already."""
+    if verdict.logical_validation is not None:
         return verdict
     return replace(verdict, logical_validation=_logical_validation(verdict, plan), scrub=_scrub(verdict))
 

@@ -21,19 +21,13 @@ if TYPE_CHECKING:
     from reports.render.layout import Section
 
 
-class Failover(NamedTuple):
-    """The seconds from a fault until a leader was suspected and until its successor was elected. A leader that
-    transferred leadership, or lost power with all other nodes, was never suspected."""
-
-    suspected_s: float | None
-    elected_s: float
-
-
 class Sections(NamedTuple):
     """A system's own sections of the report, and the style sheet that goes with them."""
 
     sections: Sequence[Section] = ()
     style: str = ""
+    of_recovery: Sequence[Section] = ()
+    """These follow the faults. The others stand after all that the platform has measured."""
 
 
 class SystemReport:
@@ -71,10 +65,6 @@ class SystemReport:
     def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
         """Add the results that sum up groups of checks, also to a verdict that an earlier release has stored."""
         return verdict
-
-    def failovers(self, fault: FaultRecord, verdict: Verdict) -> Mapping[str, Failover]:
-        """The first change of leader that a fault brought to each partition."""
-        return {}
 
     def partition_of(self, table: str, key: str, at_s: float) -> str | None:
         """The name of the partition that held a key at a time of the run, if that was recorded."""

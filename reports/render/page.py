@@ -13,7 +13,6 @@ from reports.judges.words import recovery_wording, wording
 from reports.render import (
     alerts,
     availability,
-    chain,
     checks,
     customers,
     healing,
@@ -68,7 +67,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
         *alerts.section(run.verdict),
         *_faults(run),
         *healing.section(run.verdict),
-        *chain.section(run),
+        *own.of_recovery,
         *review.sections(run),
         *availability.canary_section(run),
         *ledger.section(run),

@@ -18,7 +18,7 @@ from cluster.gameday.reports import (
     splits,
     throttling,
 )
-from reports.judges.system_report import Failover, Sections, SystemReport
+from reports.judges.system_report import Sections, SystemReport
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
 from reports.rundir.logs import LogLine
 
@@ -61,9 +61,6 @@ class DatabaseReport(SystemReport):
     @staticmethod
     def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
         return named_results.with_named_results(verdict, plan)
-
-    def failovers(self, fault: FaultRecord, verdict: Verdict) -> Mapping[str, Failover]:
-        return failover.failovers(fault, verdict, self.node_events)
 
     def partition_of(self, table: str, key: str, at_s: float) -> str | None:
         place = self._place_of(table, key, at_s)

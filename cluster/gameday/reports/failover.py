@@ -4,16 +4,24 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from cluster.core.paxos import causes
 from cluster.gameday.reports.elections import elections
-from reports.judges.system_report import Failover
 from reports.rundir import Election, Event, FaultRecord, Verdict
 
 TOLD = ("suspects",)
 
 
-def failovers(fault: FaultRecord, verdict: Verdict, said: Sequence[Event]) -> dict[str, Failover]:
+class Failover(NamedTuple):
+    """The seconds from a fault until a leader was suspected and until its successor was elected. A leader that
+    transferred leadership, or lost power with all other nodes, was never suspected."""
+
+    suspected_s: float | None
+    elected_s: float
+
+
+def failovers_of(fault: FaultRecord, verdict: Verdict, said: Sequence[Event]) -> dict[str, Failover]:
     """The first change of leader that a fault brought to each partition. ``said``: the nodes' events, by time."""
     begin = fault.injected_s or 0.0
     found: dict[str, Failover] = {}

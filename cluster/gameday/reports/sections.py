@@ -10,7 +10,7 @@ from jinja2 import Environment, FileSystemLoader
 from markupsafe import Markup
 
 from blackstart._shared.phrases import capitalised, counted, listed, seconds
-from cluster.gameday.reports import elections, partition_chart
+from cluster.gameday.reports import chain, elections, partition_chart
 from cluster.gameday.reports.admission_chart import admission
 from cluster.gameday.reports.deployments import stories
 from cluster.gameday.reports.global_table import costs
@@ -44,7 +44,12 @@ def render_sections(report: SystemReport, node_events: Sequence[Event], verdict:
         *_replacements(verdict),
         *_scrub(report, verdict),
     ]
-    return Sections(sections, (TEMPLATES / "partitions.css").read_text())
+    return Sections(sections, (TEMPLATES / "partitions.css").read_text(), list(_recovery(verdict, node_events)))
+
+
+def _recovery(verdict: Verdict, node_events: Sequence[Event]) -> Iterator[Section]:
+    if pictures := chain.pictures(verdict, node_events):
+        yield Section("recovery", "Recovery", chain.heading(verdict), _html("recovery", pictures=pictures))
 
 
 def _global_table(report: SystemReport) -> Iterator[Section]:

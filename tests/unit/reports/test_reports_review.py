@@ -9,7 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.gameday.reports.failover import failovers
+from cluster.gameday.reports.chain import pictures
+from cluster.gameday.reports.failover import failovers_of
 from reports.conclude import stored_verdict
 from reports.judges.canaries import grade
 from reports.judges.harm.baseline import Request
@@ -18,7 +19,6 @@ from reports.judges.judge import gather, judge
 from reports.judges.review.aftermath import aftermath
 from reports.judges.review.alarms import reviewed
 from reports.judges.review.impact import Felt, impact, worst_first
-from reports.render.chain import pictures
 from reports.render.page import render
 from reports.rundir import AlarmRecord, Election, FaultRecord, Operation, Probe, RunDir, Verdict
 from tests.helpers.report_runs import HEAL, S, Shape, make_run
@@ -111,7 +111,7 @@ def test_an_election_belongs_to_the_fault_that_its_leader_was_under() -> None:
     ]
     said = [{"event": "suspects", "t": t, "node": "n2", "peer": peer} for t, peer in ((12.0, "n1"), (12.5, "n3"))]
     verdict = Verdict(verdict="passed", faults=[FAULT, again], elections=elections)
-    assert [failovers(fault, verdict, said) for fault in verdict.faults] == [{}, {"t/1": (1.0, 2.0)}]
+    assert [failovers_of(fault, verdict, said) for fault in verdict.faults] == [{}, {"t/1": (1.0, 2.0)}]
 
 
 @pytest.mark.long
@@ -135,7 +135,7 @@ def test_a_run_of_the_first_release_has_its_chain_and_its_review(tmp_path: Path)
         archive.extractall(tmp_path)
     run = RunDir.open(next(tmp_path.iterdir()))
     evidence, verdict = gather(run), stored_verdict(run)
-    first, _ = pictures(verdict, evidence.system)
+    first, _ = pictures(verdict, evidence.system.node_events)
     assert [column.cells[0].figure for column in first.columns] == [
         "0.9 s",
         "1.5 s",

@@ -7,16 +7,14 @@ lays the same cells out the other way round. What is shaded happened while the f
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from blackstart._shared.phrases import counted, seconds
+from cluster.gameday.reports.failover import Failover, failovers_of
 from reports.judges.comparing.figures import STEPS, recovery_step
-from reports.judges.system_report import Failover, SystemReport
 from reports.judges.words import recovery_wording
-from reports.render.layout import Section, html
-from reports.render.run import ReportedRun
-from reports.rundir import Chain, FaultRecord, Recovery, Step, Verdict
+from reports.rundir import Chain, Event, FaultRecord, Recovery, Step, Verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,14 +47,12 @@ class Picture:
     told: str
 
 
-def section(run: ReportedRun) -> Iterator[Section]:
-    if diagrams := pictures(run.verdict, run.evidence.system):
-        figures = [f"{title.lower()}: {recovery_step(name, kept, run.verdict).text}" for name, title, kept in STEPS[1:]]
-        heading = f"Recovery at worst. {'; '.join(figures).capitalize()}"
-        yield Section("recovery", "Recovery", heading, html("sections/recovery", pictures=diagrams))
+def heading(verdict: Verdict) -> str:
+    figures = [f"{title.lower()}: {recovery_step(name, kept, verdict).text}" for name, title, kept in STEPS[1:]]
+    return f"Recovery at worst. {'; '.join(figures).capitalize()}"
 
 
-def pictures(verdict: Verdict, system: SystemReport) -> list[Picture]:
+def pictures(verdict: Verdict, node_events: Sequence[Event]) -> list[Picture]:
     """Build a recovery diagram for each fault that affected a partition."""
     faults = {fault.name: fault for fault in verdict.faults}
     diagrams = []
@@ -64,7 +60,7 @@ def pictures(verdict: Verdict, system: SystemReport) -> list[Picture]:
         worst = recovery.worst or _of_the_whole(recovery)
         fault = faults.get(recovery.fault)
         if worst is not None and fault is not None:
-            diagrams.append(_picture(recovery, worst, fault, system.failovers(fault, verdict)))
+            diagrams.append(_picture(recovery, worst, fault, failovers_of(fault, verdict, node_events)))
     return diagrams
 
 

@@ -5,7 +5,7 @@ It is for systems that know their own partitions and leaders.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from blackstart._shared.by_name import ByName
@@ -18,7 +18,7 @@ from reports.rundir.summary import recorded_summary
 
 if TYPE_CHECKING:
     from reports.render.charts import Axis
-    from reports.render.layout import Section
+    from reports.render.layout import Section, Tile
 
 
 class Sections(NamedTuple):
@@ -86,6 +86,10 @@ class SystemReport:
     def summary(self, verdict: Verdict) -> Summary:
         """The system's own headline and first chart, whose times are seconds of the run."""
         return recorded_summary(self.events)
+
+    def tiles(self, verdict: Verdict) -> Iterable[Tile]:
+        """The system's own key figures, which follow the longest time without writes."""
+        return ()
 
     def sections(self, verdict: Verdict, axis: Axis) -> Sections:
         """The system's own parts of the report. Their charts share ``axis`` with the timeline."""

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator
 from datetime import datetime
 
 from blackstart._shared.phrases import counted, latency, moment, percent, seconds, sentence, shortened, span
 from blackstart.system import Chart
-from reports.judges.comparing.figures import recovery_step, with_figures
+from reports.judges.comparing.figures import with_figures
 from reports.judges.drill.expectations import PREFIX as RESPONSE
 from reports.judges.drill.secrecy import is_drill
 from reports.judges.lost_writes import WriteTotal, unfinished_in, write_total
@@ -25,6 +24,7 @@ from reports.rundir import Plan, Verdict
 
 ROLES_MAX = 6
 LOST_WRITES = "Acknowledged writes lost"
+WITHOUT_WRITES = "Longest time without writes"
 TONES = {"passed": "ok", "failed": "failed", "untested": "unknown"}
 RUNTIMES = {
     "simulated": "A simulation of our database with {}",
@@ -158,7 +158,10 @@ def _tiles(run: ReportedRun) -> Iterator[Tile]:
     if verdict.availability.overall is not None:
         label = f"Successful {run.noun}s in the whole run"
         yield Tile(label, percent(verdict.availability.overall), wording.failures(verdict))
-    yield from _recovery_tiles(run)
+    if longest := verdict.longest_without_writes():
+        where = recovery_wording.to_slowest_table(verdict).lstrip() or "in any part of the key space"
+        yield Tile(WITHOUT_WRITES, seconds(longest[0]), where)
+    yield from run.evidence.system.tiles(verdict)
     if load.per_second is not None:
         note = f"{load.offered_per_second or 0:,.0f} offered, {load.skipped:,} not sent"
         yield Tile(f"Successful {run.noun}s per second", f"{load.per_second:,.0f}", note)
@@ -190,20 +193,3 @@ def _loss_tile(total: WriteTotal, lost_s: float) -> Tile:
     if total.undecided:
         note += "; more may be lost"
     return Tile(LOST_WRITES, f"{total.lost:,}", note, "bad" if total.lost > total.allowed else "good")
-
-
-def _recovery_tiles(run: ReportedRun) -> Iterator[Tile]:
-    verdict, label = run.verdict, "Longest time without writes"
-    longest = verdict.longest_without_writes()
-    if longest is not None:
-        where = recovery_wording.to_slowest_table(verdict).lstrip() or "in any part of the key space"
-        yield Tile(label, seconds(longest[0]), where)
-    if run.plan.foreign:
-        return
-    if longest is None:
-        yield Tile(label, "–", recovery_step("writes", "never stopped", verdict).text)
-    after_s, text = recovery_step("copies", "never lost", verdict)
-    if after_s and after_s < math.inf:
-        yield Tile("Redundancy back after", text, "from injection")
-    else:
-        yield Tile("Redundancy back after", "–", text)

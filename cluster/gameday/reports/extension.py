@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -24,6 +24,7 @@ from reports.rundir.logs import LogLine
 
 if TYPE_CHECKING:
     from reports.render.charts import Axis
+    from reports.render.layout import Tile
 
 NODE_EVENTS = (*failover.TOLD, *elections.TOLD, *replacements.TOLD, *splits.TOLD)
 ROUTINE_EVENTS = ("lookups", "archived")
@@ -87,6 +88,11 @@ class DatabaseReport(SystemReport):
 
     def summary(self, verdict: Verdict) -> Summary:
         return lessons.summary(self, verdict)
+
+    def tiles(self, verdict: Verdict) -> Iterable[Tile]:
+        from cluster.gameday.reports.tiles import recovery_tiles  # a verdict alone needs no templates
+
+        return recovery_tiles(verdict)
 
     def sections(self, verdict: Verdict, axis: Axis) -> Sections:
         from cluster.gameday.reports.sections import render_sections  # a verdict alone needs no templates

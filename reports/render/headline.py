@@ -77,7 +77,7 @@ def _pass(verdict: Verdict, plan: Plan) -> str:
     settings = _settings(circumstances(None, verdict), verdict, plan)
     candidates = [*(_joined(outcome, setting) for setting in settings), outcome]
     tally = DamageCounts.of(verdict.damage)
-    if tally.damaged and not plan.foreign:  # only our database says what it has found
+    if tally.damaged and verdict.scrub is not None:  # otherwise nothing says what became of the damage
         candidates = [f"{candidate}; {tally.briefly()}" for candidate in candidates] + candidates
     return fitting(*candidates)
 

@@ -43,10 +43,11 @@ def section(run: ReportedRun) -> Iterator[Section]:
     if not entries:
         return
     heading, drawing = f"Faults damaged {counted(len(entries), 'place')} on disks", ""
-    if not run.plan.foreign:  # only our database says what it has found
+    is_observed = run.verdict.scrub is not None  # otherwise nothing says what became of the damage
+    if is_observed:
         heading = capitalised(DamageCounts.of(entries).in_words())
         drawing = figure(entries, run.evidence.seconds)
-    body = html("sections/corruption", rows=rows(entries), drawing=Markup(drawing), is_observed=not run.plan.foreign)
+    body = html("sections/corruption", rows=rows(entries), drawing=Markup(drawing), is_observed=is_observed)
     yield Section("corruption", "Corruption", heading, body)
 
 

@@ -26,8 +26,8 @@ def play_again(run: RunDir, plan: Plan) -> str:
         words += [plan.playbook, "--seed", str(plan.seed)]
     else:
         words += [str(run.playbook.absolute())]
-    if plan.foreign:
-        words += ["--targets", str(plan.extra["targets"]), *plan.extra.get("copy_options", ())]
+    if target_file := plan.extra.get("targets"):
+        words += ["--targets", str(target_file), *plan.extra.get("copy_options", ())]
     elif plan.runtime:
         words += ["--runtime", plan.runtime]
     if plan.plant:

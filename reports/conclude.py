@@ -13,6 +13,7 @@ from reports.judges.checkers.registry import checks
 from reports.judges.drill.account import Account
 from reports.judges.drill.marks import GRADES
 from reports.judges.judge import Evidence, gather, judge
+from reports.judges.words.relevance import for_display
 from reports.render.charts.impact import impact_chart
 from reports.render.junit import junit
 from reports.render.page import render
@@ -39,7 +40,7 @@ def conclude(
 def publish(evidence: Evidence, verdict: Verdict) -> None:
     """Write ``junit.xml`` and ``report.html`` for a verdict, and a drill's ``postmortem.md``."""
     run = evidence.run
-    run.junit.write_bytes(junit(verdict))
+    run.junit.write_bytes(junit(for_display(verdict, evidence.plan)))
     run.report.write_text(render(evidence, verdict), encoding="utf-8")
     publish_draft(evidence, verdict)
 

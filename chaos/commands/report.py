@@ -30,6 +30,7 @@ from reports.judges.checkers.registry import checks
 from reports.judges.comparing.figures import NOT_RECORDED
 from reports.judges.judge import Evidence, gather, judge
 from reports.judges.system_report import system_report_type
+from reports.judges.words.relevance import for_display
 from reports.render.markdown import markdown
 from reports.rundir import CheckResult, Plan, Verdict
 
@@ -111,12 +112,12 @@ def _summarise(run: str) -> None:
     directory = game_day(run)
     verdict, plan = stored_verdict(directory), directory.read_plan()
     verdict = system_report_type(plan).with_named_results(verdict, plan)
-    print(markdown(verdict))
+    print(markdown(for_display(verdict, plan)))
 
 
 def _show_rechecked(verdict: Verdict, evidence: Evidence, out: Console) -> None:
     show_verdict(verdict, lambda: evidence, out)
-    shown = verdict.for_display()
+    shown = for_display(verdict, evidence.plan)
     unasked = [check for check in shown.checks if _is_unasked(check, evidence.plan)]
     out.print(_table(shown, [check for check in shown.checks if check not in unasked]))
     if unasked:

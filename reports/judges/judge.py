@@ -219,8 +219,8 @@ def _steady_load(evidence: Evidence) -> list[Operation]:
     plan = evidence.plan
     # Nobody writes to a neighbour between its surges, which is no outage.
     steady = [each for each in evidence.load if each.table not in plan.extra.get("neighbours", ())]
-    if plan.foreign and (plan.expect.get("recovery") or {}).get("writes") is not None:
-        steady += metrics.declared_writes(evidence.history.operations)  # its requests do not say which of them write
+    if (plan.expect.get("recovery") or {}).get("writes") is not None:
+        steady += evidence.system.unseen_writes(evidence.history.operations)
     return steady
 
 

@@ -69,7 +69,7 @@ def _claims(draft: Verdict, plan: Plan, reason: str, gaps: Sequence[Claim]) -> I
     if draft.ended == "error":
         yield Claim("platform", "untested", f"the platform failed: {reason}")
     yield from gaps
-    for claim in _of_results(draft):
+    for claim in _of_results(draft, plan):
         if is_drill(plan) and claim.id in OF_THE_PLATFORM and claim.state == "refuted":
             claim = replace(claim, state="untested")  # a drill's verdict is on the team
         yield claim
@@ -89,8 +89,8 @@ def _explained(result: CheckResult | Expectation) -> str:
     return f"{result.name}: {result.why}"
 
 
-def _of_results(draft: Verdict) -> Iterator[Claim]:
-    proved, broken = wording.proved(draft), wording.broken(draft)
+def _of_results(draft: Verdict, plan: Plan) -> Iterator[Claim]:
+    proved, broken = wording.proved(draft, plan), wording.broken(draft, plan)
     for result in _results(draft):
         if result.result == "skipped":
             if result.excused:

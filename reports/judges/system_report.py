@@ -1,12 +1,12 @@
 """The plug-in interface by which a system adds its own data, such as leader changes, to a run's verdict and report.
 
-It is for systems that know their own partitions and leaders.
+It is for systems that know their own partitions and leaders. The base class describes the system of a target file.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from blackstart._shared.by_name import ByName
 from blackstart.plugins import shipped
@@ -19,6 +19,27 @@ from reports.rundir.summary import recorded_summary
 if TYPE_CHECKING:
     from reports.render.charts import Axis
     from reports.render.layout import Section, Tile
+
+
+class Traits(NamedTuple):
+    """What words need to know of a system, and no run's evidence says."""
+
+    subject: str = "The system"
+    """With which the verdict's first sentence begins."""
+    gateway: str = ""
+    """What the node is called that takes the requests to a zone. Without one, requests go straight to their nodes."""
+    roles: Mapping[str, str] = {}
+    """What the nodes of each role do."""
+    has_own_clients: bool = False
+    """Whether each zone always has clients and a canary, so that figures are told by where requests came from."""
+    has_whole_zones: bool = False
+    """Whether the plan has every zone with all its nodes. A target file may name only some of them, or no zones."""
+    has_partitions: bool = False
+    """Whether its keys are in tables, and these in replicated partitions."""
+    has_all_checks: bool = False
+    """Whether every built-in check is about it."""
+    sums_writes: bool = False
+    """Whether the writes of the built-in load and those that a locustfile declares are told as one total."""
 
 
 class Sections(NamedTuple):
@@ -36,11 +57,17 @@ class SystemReport:
     Their entry point group is ``blackstart.reports``. By itself it adds nothing.
     """
 
+    traits: ClassVar[Traits] = Traits()
+
     def __init__(self, run: RunDir, events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> None:
         self.run = run
         self.events = events
         self.load = load
         self.start_ns = start_ns
+
+    def unseen_writes(self, history: Sequence[Operation]) -> list[Operation]:
+        """The writes that ``load`` does not show, because its requests do not say which of them write."""
+        return metrics.declared_writes(history)
 
     def recoveries(
         self, overall: list[Recovery], faults: Sequence[FaultRecord], steady: Sequence[Operation]
@@ -78,6 +105,14 @@ class SystemReport:
         """What a reader calls the group of a ``leader`` event."""
         return group
 
+    def ran_on(self, plan: Plan, nodes: str) -> str:
+        """What the run was played on, given its ``nodes`` in words."""
+        return f"Your system: {nodes}"
+
+    def origin(self, plan: Plan) -> str:
+        """Where the plan's nodes come from."""
+        return f"Targets “{plan.topology}”"
+
     def log_lines(self) -> list[LogLine]:
         """What the nodes logged, by time."""
         start_wall_s = next((event["wall"] - event["t"] for event in self.events if "wall" in event), 0.0)
@@ -102,3 +137,7 @@ def system_report_type(plan: Plan) -> type[SystemReport]:
         return SystemReport
     extensions: ByName[type[SystemReport]] = ByName(shipped("report"))
     return next(iter(extensions.values()), SystemReport)
+
+
+def traits_of(plan: Plan) -> Traits:
+    return system_report_type(plan).traits

@@ -65,16 +65,17 @@ def _by_route(run: ReportedRun) -> list[Row]:
 
 def _by_zone_and_operation(run: ReportedRun) -> list[Row]:
     shares = run.verdict.availability
-    routers: dict[str, str] = {}
-    if run.plan.foreign:
+    if run.traits.has_own_clients:
+        rows = [Row(f"clients in zone {az}", share) for az, share in shares.by_az.items()]
+    else:
         declared = wording.declared_zones(run.plan.nodes)
         rows = [Row(f"through zone {az}", share) for az, share in shares.by_az.items() if az in declared]
-    else:
-        routers = {probe.endpoint: f"the router of zone {probe.endpoint_az}" for probe in run.evidence.probes}
-        rows = [Row(f"clients in zone {az}", share) for az, share in shares.by_az.items()]
+    gateways: dict[str, str] = {}
+    if gateway := run.traits.gateway:
+        gateways = {probe.endpoint: f"the {gateway} of zone {probe.endpoint_az}" for probe in run.evidence.probes}
     words = WORDS | {REQUEST: "requests of the locustfile"}
     rows += [Row(words.get(name, name), share) for name, share in shares.by_operation.items()]
-    return rows + sorted(Row(f"through {routers.get(url, url)}", share) for url, share in shares.by_endpoint.items())
+    return rows + sorted(Row(f"through {gateways.get(url, url)}", share) for url, share in shares.by_endpoint.items())
 
 
 def canary_section(run: ReportedRun) -> Iterator[Section]:
@@ -92,13 +93,13 @@ def canary_section(run: ReportedRun) -> Iterator[Section]:
 
 def _canary_rows(run: ReportedRun, canaries: CanarySummary) -> Iterator[Row]:
     shares, latencies = canaries.availability, canaries.latency
-    if not run.plan.foreign:
+    if run.traits.has_own_clients:
         for az, share in shares.by_az.items():
             yield Row(f"canary in zone {az}", share, latencies.by_az.get(az))
     for name, share in shares.by_endpoint.items():
-        endpoint = f"the router of {name}"
-        if run.plan.foreign:
-            endpoint = run.zone_label(name.removeprefix("zone "))
+        endpoint = run.zone_label(name.removeprefix("zone "))
+        if run.traits.gateway:
+            endpoint = f"the {run.traits.gateway} of {name}"
         yield Row(f"through {endpoint}", share, latencies.by_endpoint.get(name))
     for name, share in shares.by_operation.items():
         yield Row(WORDS.get(name, name), share, latencies.by_operation.get(name))

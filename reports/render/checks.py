@@ -13,10 +13,11 @@ from reports.judges.checkers.registry import checks
 from reports.judges.violations import by_time
 from reports.judges.words import wording
 from reports.judges.words.rehearsals import wording_of
+from reports.judges.words.relevance import could_apply, for_display
 from reports.render import anomaly
 from reports.render.layout import Section, html, list_section
 from reports.render.run import ReportedRun
-from reports.rundir import CheckResult, Finding, Verdict
+from reports.rundir import CheckResult, Finding
 
 FACTS_FIRST = ("operation", "op", "key", "value", "observed", "outcome", "invoked_s", "ended_s")
 NO_FACTS = ("what", "related", "writer")
@@ -48,7 +49,7 @@ class CheckView(NamedTuple):
 
 def check_sections(run: ReportedRun) -> Iterator[Section]:
     """A section for each check that has failed or is undecided, and one for all others."""
-    views = [_view(check) for check in run.verdict.for_display().checks if check.result != "skipped"]
+    views = [_view(check) for check in for_display(run.verdict, run.plan).checks if check.result != "skipped"]
     workload = run.plan.promises and run.plan.promises.workload
     for view in views:
         name, result = view.result.name, view.result.result
@@ -57,18 +58,13 @@ def check_sections(run: ReportedRun) -> Iterator[Section]:
             label = "Writes" if name == JOURNEY else capitalised(name.replace("_", " "))  # also those of a locustfile
             yield Section(f"check-{name}", label, view.heading, body, result)
     passed = [view for view in views if view.result.result == "ok"]
-    skipped = [check for check in run.verdict.checks if check.result == "skipped" and _could_apply(check, run)]
+    skipped = [check for check in run.verdict.checks if check.result == "skipped" and could_apply(check, run.plan)]
     if passed or skipped:
         body = html("sections/passed-checks", checks=passed, skipped=skipped, workload=workload)
         yield Section("checks", "Checks", f"{counted(len(passed), 'check')} passed", body, "ok" if passed else "")
     problems = [*map(str, run.evidence.history.problems), *run.evidence.event_problems]
     if problems:
         yield list_section("unreadable", "Unreadable", "Some evidence could not be read", problems, "unknown")
-
-
-def _could_apply(check: CheckResult, run: ReportedRun) -> bool:
-    """Most checks are about our database, and mean nothing to the owner of another system."""
-    return check.name in run.plan.checks or bool(check.title) or not run.plan.foreign
 
 
 def _view(check: CheckResult) -> CheckView:
@@ -131,8 +127,8 @@ def _fact(name: str, value: Any) -> str:
     return str(value)
 
 
-def expectations(verdict: Verdict) -> Iterator[Section]:
-    results = verdict.for_display().expect
+def expectations(run: ReportedRun) -> Iterator[Section]:
+    results = for_display(run.verdict, run.plan).expect
     if not results:
         return
     counts = Counter[str](result.result for result in results)

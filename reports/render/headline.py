@@ -17,6 +17,7 @@ from reports.judges.checkers.registry import checks
 from reports.judges.expectations import STEADY_STATE
 from reports.judges.lost_writes import known_lost
 from reports.judges.run_claims import fault_claim_id
+from reports.judges.system_report import traits_of
 from reports.judges.words import wording
 from reports.judges.words.first_violation import Circumstances, Violation, circumstances
 from reports.rundir import CheckResult, FaultRecord, Plan, Verdict
@@ -73,7 +74,7 @@ def _failure(verdict: Verdict, plan: Plan, violation: Violation | None) -> str:
 
 
 def _pass(verdict: Verdict, plan: Plan) -> str:
-    outcome = _main_proof(verdict)
+    outcome = _main_proof(verdict, plan)
     settings = _settings(circumstances(None, verdict), verdict, plan)
     candidates = [*(_joined(outcome, setting) for setting in settings), outcome]
     tally = DamageCounts.of(verdict.damage)
@@ -82,7 +83,7 @@ def _pass(verdict: Verdict, plan: Plan) -> str:
     return fitting(*candidates)
 
 
-def _main_proof(verdict: Verdict) -> str:
+def _main_proof(verdict: Verdict, plan: Plan) -> str:
     """The weightiest thing that a run has proved, without the reservations that stand below the headline."""
     claim = next((claim for claim in verdict.claims if claim.state == "held" and claim.text), None)
     if claim is None:
@@ -90,7 +91,7 @@ def _main_proof(verdict: Verdict) -> str:
     check = next((check for check in verdict.checks if as_id(check.name) == claim.id), None)
     if check is None:
         return claim.text
-    if check.name == application_writes.NAME and verdict.is_foreign:
+    if check.name == application_writes.NAME and not traits_of(plan).sums_writes:
         return _journeys_proof(check)
     if check.name == "durability" and check.found:
         return f"{wording.failed_check(check)} within the allowed window"

@@ -30,7 +30,7 @@ class Case(NamedTuple):
 
 def junit(verdict: Verdict) -> bytes:
     """Render a verdict as JUnit XML (UTF-8, with declaration), with one test case per check and expectation."""
-    cases = _cases(verdict.for_display())
+    cases = _cases(verdict)
     results = Counter(case.result for case in cases)
     root = Xml.Element("testsuites")
     suite = Xml.SubElement(

@@ -76,11 +76,11 @@ def _load_label(run: ReportedRun, az: str) -> str:
 
 def _zones(run: ReportedRun) -> list[str]:
     zones = {operation.az for operation in run.evidence.load}
-    if run.plan.foreign:
+    if run.traits.has_own_clients:
+        zones.update(node.az for node in run.plan.nodes if node.az)
+    else:
         # Most of its services get no requests from the load, so their rows would be empty.
         zones.update(probe.endpoint_az for probe in run.evidence.probes)
-    else:
-        zones.update(node.az for node in run.plan.nodes if node.az)
     return sorted(zones)
 
 
@@ -155,7 +155,7 @@ def _success_rates(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin
         return
     for az in zones:
         name = f"Clients in zone {az}"
-        if run.plan.foreign:
+        if not run.traits.has_own_clients:
             name = capitalised(f"{run.noun}s to {_load_label(run, az)}")
         yield Lane(name, bars=_strip(run.axis, [(column.begin_s, column.zones.get(az)) for column in columns]))
 
@@ -164,9 +164,9 @@ def _canaries(run: ReportedRun, zones: Sequence[str], columns: Sequence[Bin]) ->
     if not any(column.canaries for column in columns):
         return
     for az in zones:
-        endpoint = f"router {az}"
-        if run.plan.foreign:
-            endpoint = run.zone_label(az)
+        endpoint = run.zone_label(az)
+        if run.traits.gateway:
+            endpoint = f"{run.traits.gateway} {az}"
         shares = [(column.begin_s, column.canaries.get(az)) for column in columns]
         yield Lane(f"Canaries through {endpoint}", bars=_strip(run.axis, shares))
 

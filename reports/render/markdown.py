@@ -12,7 +12,6 @@ _MARKUP = re.compile(r"[][\\`*_<>|&~#$]|^[-+=]")
 
 
 def markdown(verdict: Verdict) -> str:
-    verdict = verdict.for_display()
     headline, *reasons = verdict.why or [""]
     named = [(name, it.result, sentence(it.why)) for name, it in verdict.named_results().items()]
     faults = [

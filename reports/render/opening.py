@@ -12,7 +12,9 @@ from reports.judges.drill.expectations import PREFIX as RESPONSE
 from reports.judges.drill.secrecy import is_drill
 from reports.judges.lost_writes import WriteTotal, unfinished_in, write_total
 from reports.judges.metrics import percentile
+from reports.judges.system_report import traits_of
 from reports.judges.words import recovery_wording, wording
+from reports.judges.words.relevance import for_display
 from reports.render import healing, incident
 from reports.render.headline import clauses, fitting, headline
 from reports.render.lanes import Timeline
@@ -26,13 +28,6 @@ ROLES_MAX = 6
 LOST_WRITES = "Acknowledged writes lost"
 WITHOUT_WRITES = "Longest time without writes"
 TONES = {"passed": "ok", "failed": "failed", "untested": "unknown"}
-RUNTIMES = {
-    "simulated": "A simulation of our database with {}",
-    "embedded": "Our database in one process, with {} and simulated disks",
-    "docker": "Our database: {} in containers",
-    "local": "Our database: {} in network namespaces",
-    "kubernetes": "Our database: {} on Kubernetes",
-}
 
 
 def opening(run: ReportedRun) -> Opening:
@@ -116,7 +111,7 @@ def system_in_words(plan: Plan) -> str:
     """The nodes of a run: ``3 nodes (etcd)``."""
     nodes = [node for node in plan.nodes if node.role != "client"]
     count = counted(len(nodes), "node")
-    if not plan.foreign:
+    if traits_of(plan).roles:  # which the replay explains
         return count
     roles = dict.fromkeys(node.role for node in nodes)
     return f"{count} ({shortened(list(roles), ROLES_MAX)})"
@@ -124,8 +119,7 @@ def system_in_words(plan: Plan) -> str:
 
 def _what_it_ran_on(run: ReportedRun) -> str:
     plan, verdict = run.plan, run.verdict
-    system = "Your system: {}" if plan.foreign else RUNTIMES.get(plan.runtime, "Our database: {}")
-    parts = [system.format(system_in_words(plan))]
+    parts = [run.evidence.system.ran_on(plan, system_in_words(plan))]
     if plan.on_copy:
         parts.append("on a private copy")
     if rate := verdict.load.sent_per_second:
@@ -154,7 +148,7 @@ def _unjudged(run: ReportedRun) -> Iterator[Fact]:
 
 def _tiles(run: ReportedRun) -> Iterator[Tile]:
     verdict, load = run.verdict, run.verdict.load
-    yield from _data_tile(verdict.for_display())
+    yield from _data_tile(for_display(verdict, run.plan))
     if verdict.availability.overall is not None:
         label = f"Successful {run.noun}s in the whole run"
         yield Tile(label, percent(verdict.availability.overall), wording.failures(verdict))

@@ -60,7 +60,7 @@ def render(evidence: Evidence, verdict: Verdict) -> str:
     sections = [
         *incident.section(run),
         *checks.check_sections(run),
-        *checks.expectations(run.verdict),
+        *checks.expectations(run),
         *availability.load_section(run),
         *locust.section(run),
         *customers.section(evidence.events),

@@ -35,7 +35,7 @@ def _impact(run: ReportedRun) -> Section:
     evidence = run.evidence
     since_s = min(fault.injected_s or 0.0 for fault in run.injected)
     felt = impact(
-        evidence.load, evidence.system.partition_of, evidence.start_ns, since_s, has_tables=not run.plan.foreign
+        evidence.load, evidence.system.partition_of, evidence.start_ns, since_s, has_tables=run.traits.has_partitions
     )
     failed, slow = counted(felt.total.failed, run.noun), counted(felt.total.slow, "was", "were")
     body = html(

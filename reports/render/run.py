@@ -38,6 +38,7 @@ class ReportedRun:
     def __init__(self, evidence: Evidence, verdict: Verdict) -> None:
         self.evidence = evidence
         self.plan = evidence.plan
+        self.traits = evidence.system.traits
         _, stop_reason = ending(evidence.events, verdict.ended, verdict.stop_reason)
         self.verdict = replace(
             evidence.system.with_named_results(verdict, self.plan),
@@ -126,7 +127,7 @@ class ReportedRun:
 
     def zone_label(self, az: str) -> str:
         """An external node without a zone is recorded with its own name as one."""
-        if self.plan.foreign and az not in wording.declared_zones(self.plan.nodes):
+        if not self.traits.has_whole_zones and az not in wording.declared_zones(self.plan.nodes):
             return az
         return f"zone {az}"
 

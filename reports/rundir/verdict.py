@@ -545,11 +545,6 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
         """What ``blackstart run`` exits with."""
         return EXIT_CODES[self.verdict]
 
-    @property
-    def is_foreign(self) -> bool:
-        """Whether the run was on a user's system, and not on our database."""
-        return self.runtime == "targets"
-
     def longest_without_writes(self) -> tuple[float, str] | None:
         """The seconds and the table, whoever caused it; None if writes never stopped."""
         stops = [(it.writes_stopped_s, it.table) for it in self.recovery if it.writes_stopped_s is not None]
@@ -560,17 +555,3 @@ class Verdict(msgspec.Struct, kw_only=True, frozen=True):
         if self.logical_validation is None or self.scrub is None:
             return {}
         return {"Logical validation": self.logical_validation, "The scrub": self.scrub}
-
-    def for_display(self) -> Verdict:
-        """The verdict without the database checks that an external system skipped. ``verdict.json`` keeps them."""
-        if not self.is_foreign:
-            return self
-        checks = [check for check in self.checks if check.result != "skipped" or _is_always_shown(check.name)]
-        # Every playbook has data.lost by default, even if its load writes nothing.
-        expect = [one for one in self.expect if one.result != "skipped" or one.name != "data.lost"]
-        return msgspec.structs.replace(self, checks=checks, expect=expect)
-
-
-def _is_always_shown(check: str) -> bool:
-    """Whether a check is a plug-in, whose name has a dot, or one of those that only external systems have."""
-    return "." in check or check in ("recovered", "load")

@@ -18,6 +18,7 @@ from cluster.gameday.reports import (
     splits,
     throttling,
 )
+from cluster.gameday.reports.traits import RUNTIMES, TRAITS
 from reports.judges.system_report import Sections, SystemReport
 from reports.rundir import Event, Expectation, FaultRecord, Operation, Plan, Recovery, RunDir, Verdict, read_node_events
 from reports.rundir.logs import LogLine
@@ -35,11 +36,16 @@ COMMON_FIELDS = ("t", "boot", "wall", "node", "event")
 class DatabaseReport(SystemReport):
     """Reads the partitions from the run's timeline, and what happened to them from the nodes' own events."""
 
+    traits = TRAITS
+
     def __init__(self, run: RunDir, events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> None:
         super().__init__(run, events, load, start_ns)
         self.node_events = read_node_events(run.nodes, NODE_EVENTS, run.start_boot_s)
         self._places = partitions.places(events)
         self._place_of = partitions.place_finder(self._places)
+
+    def unseen_writes(self, history: Sequence[Operation]) -> list[Operation]:
+        return []  # even a locustfile's requests name their operation
 
     def recoveries(
         self, overall: list[Recovery], faults: Sequence[FaultRecord], steady: Sequence[Operation]
@@ -72,6 +78,13 @@ class DatabaseReport(SystemReport):
 
     def group_name(self, group: str) -> str:
         return partitions.name_of(group, self._places)
+
+    def ran_on(self, plan: Plan, nodes: str) -> str:
+        return RUNTIMES.get(plan.runtime, "Our database: {}").format(nodes)
+
+    def origin(self, plan: Plan) -> str:
+        topology = f"Topology “{plan.topology}”"
+        return f"{topology}, cluster {plan.cluster}" if plan.cluster else topology
 
     def log_lines(self) -> list[LogLine]:
         lines = []

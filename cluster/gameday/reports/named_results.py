@@ -25,7 +25,7 @@ def with_named_results(verdict: Verdict, plan: Plan) -> Verdict:
     """The verdict with both results, unless it has them already."""
     if verdict.logical_validation is not None:
         return verdict
-    return replace(verdict, logical_validation=_logical_validation(verdict, plan), scrub=_scrub(verdict))
+    return replace(verdict, logical_validation=_logical_validation(verdict, plan), scrub=_scrub(verdict, plan))
 
 
 def _logical_validation(verdict: Verdict, plan: Plan) -> NamedResult:
@@ -38,7 +38,7 @@ def _logical_validation(verdict: Verdict, plan: Plan) -> NamedResult:
         gaps.append(f"the playbook leaves out {listed(left_out)}")
     elif not members:
         gaps.append("no operation of a client was checked")
-    outcome, clauses = _outcome(verdict, members, gaps)
+    outcome, clauses = _outcome(verdict, plan, members, gaps)
     if figures := _figures(ours, units):
         clauses.append(f"no violation in {figures}")
     if held := [check for check in stated if _has_held(check)]:
@@ -54,14 +54,14 @@ def _covered_by(held: Sequence[CheckResult]) -> str:
     return f"{clause} on the {named('table', tables)}" if tables else clause
 
 
-def _scrub(verdict: Verdict) -> ScrubResult:
+def _scrub(verdict: Verdict, plan: Plan) -> ScrubResult:
     units = {name: check.scrubs for name, check in checks().items() if check.scrubs}
     comparisons = _that_ran(verdict, list(units))
     members = [*_that_ran(verdict, [corruption.NAME]), *comparisons]
     gaps = _gaps(verdict, members)
     if not comparisons:
         gaps.append("no replicas were compared")
-    outcome, clauses = _outcome(verdict, members, gaps)
+    outcome, clauses = _outcome(verdict, plan, members, gaps)
     tally = corruption.DamageCounts.of(verdict.damage)
     # An empty ledger may be one that was lost.
     if verdict.damage or outcome == "passed":
@@ -89,9 +89,11 @@ def _gaps(verdict: Verdict, members: Sequence[CheckResult]) -> list[str]:
     return gaps
 
 
-def _outcome(verdict: Verdict, members: Sequence[CheckResult], gaps: Sequence[str]) -> tuple[Outcome, list[str]]:
+def _outcome(
+    verdict: Verdict, plan: Plan, members: Sequence[CheckResult], gaps: Sequence[str]
+) -> tuple[Outcome, list[str]]:
     """The result, and a clause for each reason against a pass."""
-    clauses = wording.failed_checks(verdict)
+    clauses = wording.failed_checks(verdict, plan)
     failures = [clauses[check.name] for check in members if check.result == "failed"]
     if failures:
         return "failed", [*dict.fromkeys(failures), *gaps]

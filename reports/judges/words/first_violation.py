@@ -258,14 +258,15 @@ class _Narrator:
         return f" through {listed(list(nodes))}"
 
     def _node_at(self, endpoint: str) -> str:
-        """The node that an endpoint leads to. Real routers are known only by the canaries' probes of them."""
+        """The node that an endpoint leads to. Real gateways are known only by the canaries' probes of them."""
         address = urlsplit(endpoint)
         names = {node.name for node in self._evidence.plan.nodes}
         if address.hostname in names:
             return str(address.hostname)
+        gateway = self._evidence.system.traits.gateway
         for probe in self._evidence.probes:
-            if probe.endpoint == endpoint and not self._evidence.plan.foreign:
-                return f"the router of zone {probe.endpoint_az}"
+            if gateway and probe.endpoint == endpoint:
+                return f"the {gateway} of zone {probe.endpoint_az}"
         return address.netloc or endpoint
 
     def _seconds(self, ns: int) -> float:

@@ -34,6 +34,7 @@ from reports.judges.drill.steps import MITIGATED, STEPS, impact, losses
 from reports.judges.expectations import DATA_LOST, FAILOVER, STEADY_STATE, WRITES_BACK
 from reports.judges.locustfile import ASSERTIONS, DECIDED, EXIT_CODE
 from reports.judges.lost_writes import COUNTING, lost_in, write_total
+from reports.judges.system_report import traits_of
 from reports.judges.words.recovery_wording import chains, stray_outages, to_slowest_table
 from reports.judges.words.rehearsals import RESTORE_BACKUP, UPGRADE, wording_of
 from reports.rundir import CheckResult, Expectation, FaultRecord, NodeInfo, Plan, Recovery, Verdict
@@ -68,7 +69,7 @@ def subject(verdict: Verdict, plan: Plan) -> str:
         return "The check of the alarms"
     if checks == ["leftovers"] and not expectations:
         return "The run"
-    return "The system" if plan.foreign else "The database"
+    return traits_of(plan).subject
 
 
 def _only_alarms_failed(verdict: Verdict) -> bool:
@@ -90,7 +91,7 @@ def headline(first: str, verdict: Verdict, plan: Plan) -> str:
         sentences += _redundant(verdict, plan)
         sentences += unjudged(verdict, plan)
     elif verdict.verdict in ("aborted", "interrupted"):
-        checked = _of_data(verdict)
+        checked = _of_data(verdict, plan)
         sentences.append("Until then no lost or wrong data was found." if checked else "No data was checked.")
     return " ".join(sentences)
 
@@ -124,13 +125,13 @@ def _passed(verdict: Verdict) -> dict[str, CheckResult]:
     return {check.name: check for check in verdict.checks if check.result == "ok"}
 
 
-def proved(verdict: Verdict) -> dict[str, str]:
+def proved(verdict: Verdict, plan: Plan) -> dict[str, str]:
     """The headline's clause for each passed check and expectation, by name. Several may share one.
 
     If checks of data passed, the rest is left to the tables.
     """
     passed = _passed(verdict)
-    if clauses := _of_incident(verdict) | _of_healing(verdict) | _of_data(verdict):
+    if clauses := _of_incident(verdict) | _of_healing(verdict) | _of_data(verdict, plan):
         return clauses
     if "recovered" in passed:
         clauses["recovered"] = passed["recovered"].why
@@ -162,14 +163,14 @@ def _of_healing(verdict: Verdict) -> dict[str, str]:
     return {result.name: clause for result in held}
 
 
-def _of_data(verdict: Verdict) -> dict[str, str]:
+def _of_data(verdict: Verdict, plan: Plan) -> dict[str, str]:
     """The clauses of the passed checks that judge what clients wrote and read."""
     passed = _passed(verdict)
     clauses = {}
     for name in checks():
         if name in passed and checks()[name].proof:
             clauses[name] = checks()[name].proof
-    clauses |= _of_writes(verdict)
+    clauses |= _of_writes(verdict, plan)
     stated = [check.name for check in passed.values() if check.title]
     clauses |= dict.fromkeys(stated, f"the locustfile's {named('check', stated)} held" if stated else "")
     if back := passed.get("restore:service"):
@@ -177,7 +178,7 @@ def _of_data(verdict: Verdict) -> dict[str, str]:
     return clauses
 
 
-def _of_writes(verdict: Verdict) -> dict[str, str]:
+def _of_writes(verdict: Verdict, plan: Plan) -> dict[str, str]:
     """The clauses of the passed checks that read writes back. They share one total if all of them have passed."""
     passed = [check for check in _passed(verdict).values() if check.name in COUNTING]
     total = write_total(verdict.checks)
@@ -186,8 +187,8 @@ def _of_writes(verdict: Verdict) -> dict[str, str]:
     ran = [check for check in verdict.checks if check.name in COUNTING and check.result != "skipped"]
     clauses = {}
     for check in passed:
-        if total.allowed or (check.name == JOURNEY and verdict.is_foreign):  # what it says has reservations
-            clauses[check.name] = check.why
+        if total.allowed or (check.name == JOURNEY and not traits_of(plan).sums_writes):
+            clauses[check.name] = check.why  # which has reservations
         elif len(passed) == len(ran):
             clauses[check.name] = every(total.acknowledged, "acknowledged write") + " survived"
         else:
@@ -215,7 +216,7 @@ def unjudged(verdict: Verdict, plan: Plan, *, with_allowed: bool = True) -> list
 
     ``with_allowed`` includes the failed requests that a continuous probe has judged.
     """
-    sentences = [] if _of_data(verdict) else ["No data was checked."]
+    sentences = [] if _of_data(verdict, plan) else ["No data was checked."]
     if clause := unvalidated(verdict):
         sentences.append(sentence(clause))
     sentences += _unnoticed(verdict)
@@ -297,9 +298,9 @@ _PROMISES = (
 """Prefix of an expectation's name, and the text for its failure."""
 
 
-def broken(verdict: Verdict) -> dict[str, str]:
+def broken(verdict: Verdict, plan: Plan) -> dict[str, str]:
     """The headline's clause for each failed check and expectation, by name. Several may share one."""
-    clauses = failed_checks(verdict)
+    clauses = failed_checks(verdict, plan)
     losing = [check.name for check in verdict.checks if check.result == "failed" and lost_in(check)]
     for promise in verdict.expect:
         if promise.result != "failed":
@@ -320,12 +321,12 @@ def broken(verdict: Verdict) -> dict[str, str]:
     return clauses
 
 
-def failed_checks(verdict: Verdict) -> dict[str, str]:
-    """The clause for each failed check, by name. On our database, those that found lost writes share one total."""
+def failed_checks(verdict: Verdict, plan: Plan) -> dict[str, str]:
+    """The clause for each failed check, by name. Those that found lost writes may share one total."""
     failed = [check for check in verdict.checks if check.result == "failed"]
     clauses = {check.name: failed_check(check) for check in failed}
     losing = [check for check in failed if lost_in(check)]
-    if verdict.is_foreign or not losing:  # such a run has one load
+    if not losing or not traits_of(plan).sums_writes:
         return clauses
     others = [fates_in_words({fate: n for fate, n in check.counts.items() if fate != LOST}) for check in losing]
     clause = listed([_lost(sum(map(lost_in, losing))), *filter(None, others)])
@@ -438,10 +439,13 @@ def has_routes(verdict: Verdict) -> bool:
 
 
 def place_in(plan: Plan, targets: Sequence[str]) -> str:
-    """As :func:`place`, but one external node goes by its name: its zone holds more than the target file names."""
+    """As :func:`place`, but one node goes by its name if its zone may hold more than the plan names."""
     if plan.extra.get("nodes_move") and targets:  # so the plan's zones may no longer be theirs
         return shortened(targets)
-    return targets[0] if plan.foreign and len(targets) == 1 else place(targets, plan.nodes)
+    # A monitor of endpoints has no nodes, and must not load a system's report.
+    if len(targets) == 1 and plan.nodes and not traits_of(plan).has_whole_zones:
+        return targets[0]
+    return place(targets, plan.nodes)
 
 
 def place(targets: Sequence[str], nodes: Sequence[NodeInfo]) -> str:

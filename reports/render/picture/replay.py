@@ -17,17 +17,6 @@ from reports.render.layout import html
 from reports.render.picture.frames import Frame, changes_s, frames, most_telling, steps_s
 from reports.render.run import ReportedRun
 
-ROLES = {
-    "storage": "holds replicas of the partitions",
-    "router": "takes the clients' requests",
-    "gac": "GAC, global admission control",
-    "memds": "MemDS, the map of the partitions",
-    "autoadmin": "the control plane",
-    "identity": "checks who is asking",
-    "archive": "keeps logs and backups",
-}
-"""What the nodes of our database do."""
-
 
 def replay(run: ReportedRun, timeline: Timeline | None) -> Markup:
     """The replay of a run that has nodes, with the ``timeline`` below its slider."""
@@ -81,10 +70,8 @@ def _distinct_lines(texts: Iterable[str]) -> tuple[list[str], list[list[int]]]:
 
 
 def _roles(run: ReportedRun) -> dict[str, str]:
-    if run.plan.foreign:
-        return {}
     present = {node.role for node in run.plan.nodes}
-    return {role: job for role, job in ROLES.items() if role in present}
+    return {role: job for role, job in run.traits.roles.items() if role in present}
 
 
 def _struck(run: ReportedRun) -> str:

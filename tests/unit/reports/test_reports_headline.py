@@ -113,8 +113,8 @@ def test_connections_that_timed_out_are_not_called_refused():
 PLAN = Plan(playbook="day")
 
 
-def headline_with(gaps=(), **fields):
-    return short_headline(decided(Verdict(verdict="invalid", **fields), PLAN, gaps=gaps), PLAN, None)
+def headline_with(gaps=(), plan=PLAN, **fields):
+    return short_headline(decided(Verdict(verdict="invalid", **fields), plan, gaps=gaps), plan, None)
 
 
 def journey(**counts):
@@ -135,7 +135,7 @@ def journey(**counts):
     ],
 )
 def test_a_pass_is_told_by_its_counts(check, expected):
-    assert headline_with(checks=[check], runtime="targets") == f"{expected} without any fault"
+    assert headline_with(checks=[check], plan=SHOP) == f"{expected} without any fault"
 
 
 def test_a_list_in_a_proof_is_not_cut_at_its_first_comma():

@@ -71,7 +71,9 @@ def test_the_worst_table_decides_and_is_named():
     verdict = judged([*carts, *CASES["writes fail"][0]])
     (promise,) = verdict.expect
     assert promise.why == "10.0 s without acknowledged writes to the table notes, expected at most 3 s"
-    assert wording.broken(verdict) == {promise.name: "writes to the table notes were refused for longer than expected"}
+    assert wording.broken(verdict, Plan(playbook="day")) == {
+        promise.name: "writes to the table notes were refused for longer than expected"
+    }
     (line,) = recovery_wording.chains(verdict)
     assert line.startswith("notes fail → writes back 10.0 s")
     assert line.endswith("(the table notes)")

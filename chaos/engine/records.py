@@ -141,9 +141,7 @@ def left_out(prepared: Prepared, about: About, options: RunOptions) -> list[str]
     """The checks that could run on this system, but that the playbook or --keep switches off."""
     names = []
     if prepared.playbook.verify.logical == "none":
-        names += ["durability", "linearizability", "eventual_reads", "transactions"]
-        if isinstance(prepared.subject, ExternalTarget):
-            names.append("journey")
+        names += ["durability", "linearizability", "eventual_reads", "transactions", "journey"]
     if options.keep:
         names.append("leftovers")
     return [name for name in names if name not in about.unseen]
@@ -155,8 +153,6 @@ def required_checks(prepared: Prepared, about: About, options: RunOptions) -> li
     without = {*about.unseen, *left_out(prepared, about, options)}
     if not prepared.playbook.canaries.enabled:
         without |= {"canaries", "alarms"}
-    if not isinstance(prepared.subject, ExternalTarget):
-        without.add("journey")
     if about.promises is None:
         without.add("consistency")
     if not any(action.kind == "bit-rot" for action in prepared.plan.actions):

@@ -88,6 +88,7 @@ class DynamoSystem(InstrumentedSystem):
             # Between regions, the only guarantee is that the last writer wins.
             **dict.fromkeys(("durability", "linearizability", "eventual_reads"), has_open_loop and not regions),
             "transactions": has_open_loop,
+            "journey": False,  # the judge adds it if a locustfile has declared writes
             "regions": regions,
             "fair_share": verify.fair_share != "none",
             "dependencies": verify.dependencies != "none",

@@ -112,7 +112,7 @@ def test_the_most_direct_step_comes_first_and_then_the_shortest():
     steps[0] = steps[0]._replace(subject="reports/judges/harm")
     imports = [
         "loadgen/fleet.py:from reports.judges.harm.baseline import Baselines",
-        "loadgen/short.py:    from reports import judge, harm  # late",
+        "loadgen/short.py:    from reports.judges import judge, harm  # late",
         "loadgen/driver.py:import loadgen.fleet",
         "loadgen/far.py:from loadgen.driver import (",
     ]

@@ -17,7 +17,7 @@ from chaos.audit.planning.effects import can_hang, may_repeat_work
 from chaos.audit.planning.series import Experiment
 from chaos.systems import file
 from loadgen.clients.base import Login
-from reports.judges.audit import Writes
+from reports.judges.audit import Cell, Writes
 from reports.judges.checkers.workloads.journey import FATES
 from reports.judges.harm.baseline import Request
 from reports.render.audit.notes import notes
@@ -181,6 +181,13 @@ def test_what_a_service_says_stays_text(tmp_path):
     publish(audited(CRASH, evidence), tmp_path)
     assert all("<script>" not in (tmp_path / name).read_text() for name in ("report.html", "summary.md"))
     assert "<script>" in ElementTree.parse(tmp_path / "junit.xml").find(".//failure").get("message")
+
+
+def test_the_page_shows_a_dropped_job_although_no_job_was_done_during_the_fault(tmp_path):
+    result = audited(CRASH, seen())
+    result.experiments[0].routes["work of POST /"] = Cell("errors", "some never finished", requests=0)
+    publish(result, tmp_path)
+    assert ">some never finished</td>" in (tmp_path / "report.html").read_text()
 
 
 @pytest.mark.long

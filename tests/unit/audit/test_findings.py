@@ -185,7 +185,8 @@ def test_what_a_service_says_stays_text(tmp_path):
 
 def test_the_page_shows_a_dropped_job_although_no_job_was_done_during_the_fault(tmp_path):
     result = audited(CRASH, seen())
-    result.experiments[0].routes["work of POST /"] = Cell("errors", "some never finished", requests=0)
+    result.routes = {"work of POST /": 1.0}
+    result.experiments[0].routes = {"work of POST /": Cell("errors", "some never finished", requests=0)}
     publish(result, tmp_path)
     assert ">some never finished</td>" in (tmp_path / "report.html").read_text()
 

@@ -28,7 +28,7 @@ from chaos.audit.judging.records import (
     with_enough_writes,
     without_a_list,
 )
-from chaos.audit.judging.suspects import OF_REQUESTS, Suspect, loss_id
+from chaos.audit.judging.suspects import OF_REQUESTS, TIMED, Suspect, loss_id
 from chaos.audit.model import stores
 from chaos.audit.model.layout import Store
 from chaos.audit.planning.playbooks import AFTER_S, duration_s
@@ -351,7 +351,11 @@ class Auditor:
             return [analysis]
         suspects = [record.best.suspect for record in self._new_suspects([analysis])]
         needed = Quiet.UNDER_LOAD if all(suspect.kind in OF_REQUESTS for suspect in suspects) else Quiet.THROUGHOUT
-        if needed is self._quiet or not excuses.may_be_a_neighbours(suspects, analysis.seen):
+        if needed is self._quiet:
+            return [analysis]
+        if not excuses.may_be_a_neighbours(suspects, analysis.seen):
+            if any(suspect.kind in TIMED for suspect in suspects):
+                self._quiet = needed  # for the play that is to confirm it
             return [analysis]
         if not self._turns.has_time():
             analysis.trouble = f"--budget has ended before it could be played without other copies. {suspects[0].what}"

@@ -297,6 +297,11 @@ class Analysis:
 
     def _judge_journey(self) -> None:
         for suspect in journey_suspects(self.experiment, self._layout, self.seen):
+            if (ruling := excuses.ruling_on_writes(suspect, self.seen.host)).effect is not Effect.COUNTS:
+                self.excused += ruling.record(suspect.what)
+                why = f"{ruling.advice}. {suspect.what}"
+                self.untested.append(Untested(f"untested:{suspect.id}", why, blocks=True))
+                continue
             self.suspects.append(suspect)
             if suspect.id.endswith(f":{WITHOUT_FAULT}"):
                 self._note_failure_before("the journeys' check")

@@ -112,6 +112,11 @@ def ruling_on_symptom(symptom: Symptom, host: Host, reached: Collection[str]) ->
     return COUNTS
 
 
+def ruling_on_writes(suspect: Suspect, host: Host) -> Ruling:
+    """A worker that waits for a processor is late, but drops nothing."""
+    return BUSY_HOST if suspect.kind == "late" and host.busy_while_recovering else COUNTS
+
+
 def diagnose_surge(ending: Ending, host: Host, reached: Collection[str]) -> Diagnosis:
     """Other work that takes the processors lowers what a copy sustains, so it may never work a surge off. That does
     not explain a route that stays dead while most others are healthy."""

@@ -22,6 +22,7 @@ from reports.judges.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
 from tests.helpers.in_process.audits import (
+    BUSY_EARLIER,
     CRASH,
     CUT_POWER,
     DEAD,
@@ -60,6 +61,13 @@ def showing(fate=None, result="ok"):
 def test_each_fate_is_a_finding(fate, finding):
     result = audited(CRASH, *[showing(fate)] * (2 if fate == "read-late" else 1))
     assert (result.verdict, [found.id for found in result.findings]) == ("failed", [finding])
+
+
+@pytest.mark.excuse("busy-host")
+def test_on_a_busy_host_late_writes_are_a_gap_and_dropped_ones_a_finding():
+    late = audited(CRASH, seen(journey=showing("read-late").journey, host=BUSY_EARLIER))
+    assert (late.verdict, [gap.id for gap in late.gaps()]) == ("invalid", ["untested:late:db"])
+    assert audited(CRASH, seen(journey=showing("never-finished").journey, host=BUSY_EARLIER)).verdict == "failed"
 
 
 def with_workers(*workers, pollers=()):

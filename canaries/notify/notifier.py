@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from itertools import dropwhile
+from itertools import dropwhile, takewhile
 from typing import Any, Final, Literal, Protocol
 
 from canaries.model.host import NEVER, THIS_HOST, Host, Worker
@@ -27,6 +27,8 @@ WATCHING: Final = "blackstart-canaries-watch"
 CLOSE_S: Final = 5.0
 ALIVE_S: Final = 15.0
 """Heartbeats stop if alarms have not been evaluated for this long."""
+CLEARINGS_KEPT_S: Final = 30 * 86400.0
+"""Longer than a clearing waits to reach the event log, even on a full disk. Removed endpoints would add up."""
 Result = Literal["told", "failing", "given-up", "left"]
 """``failing`` is reported once, then retried; ``left`` was undelivered when the canaries ended."""
 
@@ -240,6 +242,13 @@ class Notifier:
                 del self._cleared[name]
         return dict(self._cleared)
 
+    def _keep_clearing(self, notice: Notice) -> None:
+        self._cleared.pop(notice.alarm, None)  # so that the oldest come first
+        self._cleared[notice.alarm] = notice
+        since_s = (notice.cleared_s or 0.0) - CLEARINGS_KEPT_S
+        for old in list(takewhile(lambda one: (one.cleared_s or 0.0) < since_s, self._cleared.values())):
+            del self._cleared[old.alarm]
+
     def start(self) -> None:
         """Start to store and to send."""
         self._store.start()
@@ -274,7 +283,7 @@ class Notifier:
         with self._store.lock:
             notice, mark = self._episodes.hear(event), self._marks.hear(event)
             if notice is not None and notice.state == "cleared":
-                self._cleared[notice.alarm] = notice
+                self._keep_clearing(notice)
             for sender in self._senders:
                 if own := (notice if sender.receiver.grafana is None else mark):
                     sender.add(own)

@@ -1,8 +1,6 @@
 """What happens to a monitor in an ordinary month: edits, maintenance, silences, game days and a full disk."""
 
-import gc
 import json
-import sys
 from contextlib import closing
 from datetime import UTC, datetime
 
@@ -15,6 +13,7 @@ from canaries.history.silences import set_silence
 from canaries.model.catalog import read_catalog
 from canaries.watch.maintenance import PlannedPeriod
 from reports.rundir import read_events
+from tests.helpers.alarms.footprint import footprint_of
 from tests.helpers.alarms.monitor import Monitor
 from tests.helpers.alarms.station import url
 
@@ -259,8 +258,9 @@ def test_memory_and_disk_level_off_over_60_days_with_an_edit_and_six_outages_a_d
         for _ in range(6):
             assert FIRED[0] in monitor.play(1200, "a", f"of-day-{day:02}", every_s=300)
             monitor.play(13200, every_s=300)
-        gc.collect()
-        used[day] = sum(path.stat().st_size for path in monitor.records.iterdir()), sys.getallocatedblocks()
+        monitor.chat()  # or the test would keep every message
+        used[day] = footprint_of(monitor.records)
     print({day: used[day] for day in (10, 20, 40, 50, 60)})
-    assert used[60][0] < used[40][0] + 100_000
-    assert used[60][1] < used[40][1] + 1000
+    assert used[60].row_bytes < used[40].row_bytes + 2000
+    assert used[60].file_bytes < used[40].file_bytes * 1.02
+    assert used[60].objects < used[40].objects + 1000

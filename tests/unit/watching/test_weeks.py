@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import gc
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -28,8 +26,10 @@ from canaries.monitor.loop import MonitorLoop
 from canaries.monitor.overview import Overview
 from canaries.notify.bodies import summary
 from canaries.notify.notices import Episodes
+from canaries.rules.budget import store_objectives
 from loadgen.fleet import Credentials
 from reports.rundir import Plan, Probe, read_events
+from tests.helpers.alarms.footprint import Footprint, footprint_of
 from tests.helpers.alarms.station import SILENT_CONSOLE, VirtualHost
 
 WATCHED: Any = SimpleNamespace(
@@ -50,6 +50,7 @@ class Rig:
     def start(self, each: str = "endpoint") -> None:
         watched: Any = SimpleNamespace(**vars(WATCHED) | {"each": each})
         self.run = CanaryRun(watched, self.out, host=self.host)
+        store_objectives(self.run.run.path)
         self.files = self.run.run.canaries
         self.series = Series(self.files / "series.sqlite", lambda: self.now)
         self.overview = Overview(self.files, ENDPOINTS, "t")
@@ -160,17 +161,15 @@ def test_a_week_of_sleep_is_no_data_and_an_unfinished_window_is_kept(rig: Rig) -
 def test_disk_and_memory_stop_growing_while_alarms_flap(rig: Rig) -> None:
     rig.watch.terminal.console = SILENT_CONSOLE
 
-    def used_after(windows: int) -> tuple[int, int]:
+    def used_after(windows: int) -> Footprint:
         rig.play(*[503, 503, 200, 200, 200] * (windows // 5))
-        for db in (rig.series._db, rig.overview._store._db):
-            db.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # SQLite does so itself every 4 MB
-        size = sum(path.stat().st_size for path in rig.out.rglob("*.sqlite"))
-        gc.collect()
-        return size, sys.getallocatedblocks()
+        return footprint_of(rig.files)
 
-    (disk, objects), (later_disk, later_objects) = used_after(BLOCKS_KEPT + 600), used_after(2400)
-    assert later_disk < disk + 24_000
-    assert later_objects < objects + 1200, "something is kept of every window"
+    used, later = used_after(BLOCKS_KEPT + 600), used_after(2400)
+    print(used, later)
+    assert later.row_bytes < used.row_bytes + 2400
+    assert later.file_bytes < used.file_bytes * 1.02
+    assert later.objects < used.objects + 1200, "something is kept of every window"
     assert [path.stat().st_size < 1.01 * EVENTS_BYTES for path in rig.out.rglob("events*")] == [True, True]
 
 

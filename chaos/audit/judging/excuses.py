@@ -21,6 +21,7 @@ from chaos.systems.caches import CACHE_LABEL
 from chaos.systems.troubles import Cause
 from reports.judges.harm.baseline import RequestCounts
 from reports.judges.harm.course import State
+from reports.judges.harm.work import is_work
 
 QUIET_MACHINE = "run it again on a quiet machine"
 
@@ -104,6 +105,8 @@ def ruling_on_symptom(symptom: Symptom, host: Host, reached: Collection[str]) ->
             return Ruling(Effect.PASSES, Excuse.SLOW_CHECK) if is_judged_by_requests else BUSY_HOST
         case Sign.TIMING_OUT | Sign.OVERLOADED | Sign.MILD if host.busy_at_the_end:
             return BUSY_HOST
+        case Sign.FAILING if host.busy_at_the_end and all(map(is_work, symptom.affected)):
+            return BUSY_HOST  # such a route fails by being overdue
         case Sign.MILD:
             advice = "that is harm, though within the limits for a finding; if it ends later, raise --recovery"
             return Ruling(Effect.LEAVES_OPEN, Excuse.RARE_ERRORS, advice)
@@ -113,8 +116,8 @@ def ruling_on_symptom(symptom: Symptom, host: Host, reached: Collection[str]) ->
 
 
 def ruling_on_writes(suspect: Suspect, host: Host) -> Ruling:
-    """A worker that waits for a processor is late, but drops nothing."""
-    return BUSY_HOST if suspect.kind == "late" and host.busy_while_recovering else COUNTS
+    """A worker that waits for a processor is late, or seems to have ceased work, but drops nothing."""
+    return BUSY_HOST if suspect.kind in ("late", "down") and host.busy_while_recovering else COUNTS
 
 
 def diagnose_surge(ending: Ending, host: Host, reached: Collection[str]) -> Diagnosis:

@@ -22,6 +22,7 @@ from reports.judges.checkers.workloads.journey import FATES
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_ns
 from tests.helpers.in_process.audits import (
+    BUSY,
     BUSY_EARLIER,
     CRASH,
     CUT_POWER,
@@ -32,6 +33,7 @@ from tests.helpers.in_process.audits import (
     audit_of,
     audit_of_series,
     audited,
+    baseline_of,
     down,
     seen,
 )
@@ -68,6 +70,15 @@ def test_on_a_busy_host_late_writes_are_a_gap_and_dropped_ones_a_finding():
     late = audited(CRASH, seen(journey=showing("read-late").journey, host=BUSY_EARLIER))
     assert (late.verdict, [gap.id for gap in late.gaps()]) == ("invalid", ["untested:late:db"])
     assert audited(CRASH, seen(journey=showing("never-finished").journey, host=BUSY_EARLIER)).verdict == "failed"
+
+
+@pytest.mark.excuse("busy-host")
+@pytest.mark.parametrize(("route", "verdict"), [("work of POST /orders", "invalid"), ("GET /", "failed")])
+def test_a_busy_host_may_keep_work_overdue_but_makes_no_route_answer_with_errors(route, verdict):
+    stuck = seen(ERROR, ERROR, host=BUSY)
+    stuck.requests = {route: stuck.requests["GET /"]}
+    layout = replace(LAYOUT, baseline=baseline_of(route))
+    assert audit_of(CRASH, lambda *_: stuck, layout=layout).verdict == verdict
 
 
 def with_workers(*workers, pollers=()):

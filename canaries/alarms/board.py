@@ -34,6 +34,7 @@ from canaries.alarms.watchdog import SwitchedAlarm, Watchdog
 from canaries.model.config import CANARY, Endpoint
 from canaries.model.counts import SourceReading, result_of
 from reports.rundir.probes import Probe
+from reports.rundir.vocabulary.alarms import BoardSettings, CustomAlarm
 
 EDITION = 3
 """Of the rules by which built-in alarms fire and clear. A stored run is checked by those of its time."""
@@ -332,9 +333,9 @@ class AlarmBoard:
         """The age in seconds of the oldest window that can still affect any alarm."""
         return max(alarm.rule.look_back_s(self.windows.length_s) for alarm in self.alarms)
 
-    def described(self) -> dict[str, object]:
+    def described(self) -> BoardSettings:
         """The settings needed to check the alarms after the run."""
-        own = [{"name": alarm.rule.name, "az": alarm.rule.zone} for alarm in self.alarms] if self.own else None
+        own = [CustomAlarm(name=alarm.rule.name, az=alarm.rule.zone) for alarm in self.alarms] if self.own else None
         refusals = {alarm.rule.name: alarm.rule.zone for alarm in self.alarms if isinstance(alarm.rule, RefusalRule)}
         conditions = {alarm.rule.name: alarm.rule.zone for alarm in self.conditions.alarms}
         return {

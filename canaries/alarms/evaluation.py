@@ -16,12 +16,13 @@ from canaries.alarms.availability import Window
 from canaries.alarms.stretch import Stretch
 from canaries.model.counts import Selection
 from canaries.model.timing import EPSILON_S
+from reports.rundir.vocabulary.alarms import AlarmState
 
 REGIONAL: Final = "cfa-availability"
 ZONE: Final = "zone"
 NEEDED: Final = 2
 OF: Final = 3
-State = Literal["fired", "cleared"]
+State = AlarmState
 Missing = Literal["keep", "bad", "good"]
 """How a window without data counts: ignored (the alarm keeps its state), bad or good."""
 EPSILON: Final = 1e-9

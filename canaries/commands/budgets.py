@@ -22,6 +22,8 @@ from canaries.commands.breakdown import is_of_cluster
 from canaries.rules.budget import OBJECTIVES, SERIES, ErrorBudget, budgets
 from canaries.rules.file import load
 from reports.rundir import read_events
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.alarms import CanariesEvent
 
 
 def print_budgets(
@@ -49,7 +51,9 @@ def print_budgets(
         )
     run = max(written, key=lambda path: path.stat().st_mtime).parents[1]
     events, _ = read_events(run / "events.jsonl")
-    read_only = next((event["read_only"] for event in reversed(events) if "read_only" in event), ())
+    read_only = next(
+        (event["read_only"] for event in reversed(events_of(CanariesEvent, events)) if "read_only" in event), ()
+    )
     if not (found := budgets(run, objectives=objectives, read_only=read_only)):
         raise InputError(f"{run}: no window is over yet, or {SERIES} or {OBJECTIVES} is damaged")
     if as_json:

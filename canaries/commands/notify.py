@@ -22,6 +22,7 @@ from canaries.notify.notices import Message, Notice
 from canaries.notify.notifier import Deliver, Notifier, Result
 from canaries.notify.store import FILE, Store
 from canaries.notify.wording import LISTED_MAX
+from reports.rundir.vocabulary.alarms import ToldNotice
 
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")
@@ -98,7 +99,7 @@ def report(
     terminal: Console, canary_run: CanaryRun, receiver: str, result: Result, notices: Sequence[Notice], why: str
 ) -> None:
     """Record and print the delivery result of notifications."""
-    told = [{"id": one.id, "alarm": one.alarm, "state": one.state, "incident": one.incident} for one in notices]
+    told = [ToldNotice(id=one.id, alarm=one.alarm, state=one.state, incident=one.incident) for one in notices]
     if result != "told":
         del told[LISTED_MAX:]  # a long backlog would push everything else out of the event log
     for notice in notices:

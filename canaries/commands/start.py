@@ -38,6 +38,7 @@ from canaries.sources.opening import opened
 from canaries.sources.routers import RouterMetrics
 from canaries.sources.settings import SecondSource
 from loadgen.fleet import on_this_host
+from reports.rundir.vocabulary.game_days import Ended
 
 READY_LIMIT_S = 60.0
 
@@ -87,7 +88,7 @@ def started(orders: Orders, outside: Outside) -> Iterator[Monitor]:
     orders.edits.store_objectives(canary_run)
     observer, endpoints = _prepared(canary_run, wanted.table)
     fleet = fleet_on(canary_run, endpoints, wanted, orders.edits.current.writers.orders, outside)
-    ended = "error"
+    ended: Ended = "error"
     try:
         if wanted.watch_file:
             canary_run.backlog.write(partial(take_over_series, watched, run))

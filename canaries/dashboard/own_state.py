@@ -10,6 +10,7 @@ import msgspec
 from loadgen.stats import RouteCount
 from reports.judges.alerts.timeline import Rule, Watched
 from reports.judges.harm.work import Backlog
+from reports.rundir.vocabulary.alarms import AlertEvent, AlertsEvent
 
 ROUTES_MAX: Final = 200
 SECONDS_KEPT: Final = 30
@@ -85,7 +86,7 @@ class OwnSystem:
             self.left_out.append(name)
             self.routes.pop(name, None)
 
-    def take_watch(self, event: Mapping[str, Any]) -> None:
+    def take_watch(self, event: AlertsEvent) -> None:
         state = event["state"]
         if state == "begin":
             rules = msgspec.convert(event["rules"], list[Rule])
@@ -93,7 +94,7 @@ class OwnSystem:
         self.is_watching = state != "end"
         self.is_blind = state == "unreadable"
 
-    def take_alert(self, t: float, event: Mapping[str, Any]) -> None:
+    def take_alert(self, t: float, event: AlertEvent) -> None:
         name, state = str(event["name"]), str(event["state"])
         labels = msgspec.convert(event["labels"], dict[str, str])
         key = (name, *sorted(labels.items()))

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from blackstart._shared.phrases import ago, counted
+from reports.rundir.vocabulary.database import HeatEvent, HotPartition, VerifiedCheck, VerifiedEvent
 
 HOT = 0.8
 """The share of its cap from which on a partition is shown as hot."""
@@ -13,7 +13,7 @@ ROWS_MAX = 8
 CHECKS = {"replicas": "replicas with each other", "archive": "with the archive", "regions": "with other regions"}
 
 
-def panel_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
+def panel_of(event: HeatEvent) -> dict[str, Any] | None:
     """Panel data from a ``heat`` event; None if it has no partitions. A malformed event raises."""
     if not event.get("count"):
         return None
@@ -21,7 +21,7 @@ def panel_of(event: Mapping[str, Any]) -> dict[str, Any] | None:
     return {"count": counted(int(event["count"]), "partition"), "rows": [_row(row) for row in rows]}
 
 
-def _row(row: Mapping[str, Any]) -> dict[str, Any]:
+def _row(row: HotPartition) -> dict[str, Any]:
     share = float(row["share"])
     return {
         "table": str(row["table"]),
@@ -34,12 +34,12 @@ def _row(row: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def scrub_rows(event: Mapping[str, Any]) -> list[dict[str, Any]]:
+def scrub_rows(event: VerifiedEvent) -> list[dict[str, Any]]:
     """Panel data from a ``verified`` event. A malformed event raises."""
     return [_scrub_row(row) for row in event["checks"]]
 
 
-def _scrub_row(row: Mapping[str, Any]) -> dict[str, Any]:
+def _scrub_row(row: VerifiedCheck) -> dict[str, Any]:
     counts = {"differing": int(row["differing"]), "overdue": int(row["overdue"])}
     troubles = [f"{count} {what}" for what, count in counts.items() if count]
     return {

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -33,11 +33,13 @@ from canaries.model.practice import Proof, Round
 from canaries.rules.budget import BUDGETS_PER_S, SERIES, budgets
 from reports.judges.drill import secrecy
 from reports.judges.drill.timeline import row_of_entry
-from reports.rundir import Plan, Probe, Verdict, entries
+from reports.rundir import Event, Plan, Probe, Verdict, entries
 from reports.rundir.clock import boot_s
+from reports.rundir.events import decode_event, is_a
 from reports.rundir.playing import is_abortable
 from reports.rundir.probes import parse_probe
 from reports.rundir.tail import Tail
+from reports.rundir.vocabulary.game_days import RunEvent
 
 LAST_BYTES: Final = 4 << 20
 """Of files that are there already at most this much of their end is read: canaries may have been at it all week."""
@@ -68,7 +70,6 @@ SWEEP: Final = "sweep-"
 
 Heard = Callable[[Probe, PageState], object]
 
-_event = msgspec.json.Decoder(dict[str, Any]).decode
 _plan = msgspec.json.Decoder(Plan).decode
 _entry = msgspec.json.Decoder(entries.Entry).decode
 _verdict = msgspec.json.Decoder(Verdict).decode
@@ -218,7 +219,7 @@ class Follower:
 
     def _take_event(self, line: bytes) -> None:
         try:
-            event = _event(line)
+            event = decode_event(line)
         except msgspec.DecodeError:
             self.state.unreadable += 1
             return
@@ -244,7 +245,7 @@ class Follower:
     def _take_load(self, az: str, line: bytes) -> None:
         assert self._start_boot_s is not None
         try:
-            self.state.take_load(az, _event(line), self._start_boot_s)
+            self.state.take_load(az, decode_event(line), self._start_boot_s)
         except msgspec.DecodeError:
             self.state.unreadable += 1
 
@@ -393,7 +394,8 @@ def run_directories(runs: Path) -> list[Path]:
 
 def cluster_of(path: Path) -> str:
     """Which cluster a run was on, by the first line of its events; empty where that does not say."""
-    return str(_first_event(path).get("cluster") or "")
+    begin = _first_event(path)
+    return str(begin.get("cluster") or "") if begin else ""
 
 
 def is_secret(path: Path) -> bool:
@@ -413,12 +415,12 @@ def _is_hidden(path: Path) -> bool:
         return False
 
 
-def _first_event(path: Path) -> dict[str, Any]:
+def _first_event(path: Path) -> Event | None:
     try:
         with (path / "events.jsonl").open("rb") as file:
-            return _event(file.readline(1 << 16))
+            return decode_event(file.readline(1 << 16))
     except (OSError, msgspec.DecodeError):
-        return {}
+        return None
 
 
 def _watch_file_of(path: Path) -> str | None:
@@ -440,10 +442,10 @@ def _has_ended(path: Path) -> bool:
         with (path / "events.jsonl").open("rb") as file:
             size = file.seek(0, os.SEEK_END)
             file.seek(max(0, size - 1024))
-            event = _event(file.readlines()[-1])
+            event = decode_event(file.readlines()[-1])
     except (OSError, IndexError, msgspec.DecodeError):
         return False
-    return (event.get("event"), event.get("state")) == ("run", "end")
+    return is_a(event, RunEvent) and event.get("state") == "end"
 
 
 def goes_on(path: Path) -> bool:

@@ -27,7 +27,6 @@ from canaries.history.places import Places
 from canaries.history.requests import STEPS_S, Step
 from canaries.history.served import Part
 from canaries.history.sums import DAY_S
-from canaries.incidents.events import INCIDENT
 from canaries.model.catalog import Catalog, QuietPeriod
 from canaries.model.counts import SourceReading
 from canaries.model.practice import Proof, Round
@@ -38,8 +37,37 @@ from reports.judges.drill.incident import ENDINGS
 from reports.judges.drill.secrecy import is_drill
 from reports.judges.drill.timeline import MeasuredRows, Row
 from reports.render.picture.state import HISTORY_S, MALFORMED, AlarmState, SystemState, sane
-from reports.rundir import Probe, Verdict
+from reports.rundir import Event, Probe, Verdict
+from reports.rundir.events import handling
 from reports.rundir.history import REQUEST
+from reports.rundir.vocabulary.alarms import (
+    AlarmEvent,
+    AlertEvent,
+    AlertsEvent,
+    CanariesEvent,
+    CustomersEvent,
+    MonitorIncidentEvent,
+    NotifyEvent,
+)
+from reports.rundir.vocabulary.database import (
+    DeploymentEvent,
+    HeatEvent,
+    NodeAddedEvent,
+    ShiftEvent,
+    SplitEvent,
+    VerifiedEvent,
+)
+from reports.rundir.vocabulary.drills import AwaitedEvent, DeadlineEvent, IncidentEvent, LobbyEvent, RemainsEvent
+from reports.rundir.vocabulary.game_days import (
+    FaultEvent,
+    LeaderEvent,
+    NodeStateEvent,
+    NoteEvent,
+    PhaseEvent,
+    PodChangeEvent,
+    ProbeEvent,
+    RunEvent,
+)
 
 PHASES_MAX: Final = 30
 LOG_MAX: Final = 40
@@ -169,7 +197,7 @@ class PageState(SystemState):
 
     # What comes in.
 
-    def take_event(self, event: Mapping[str, Any]) -> None:
+    def take_event(self, event: Event) -> None:
         """Update the state from one event of ``events.jsonl``; count a malformed one as unreadable."""
         try:
             t = sane(event["t"])
@@ -280,7 +308,7 @@ class PageState(SystemState):
 
     # The handlers of events.
 
-    def _run(self, t: float, event: Mapping[str, Any]) -> None:
+    def _run(self, t: float, event: RunEvent) -> None:
         if event["state"] == "begin":
             self.cluster = str(event.get("cluster") or "")
             self.again = str(event.get("again") or self.again)
@@ -292,7 +320,7 @@ class PageState(SystemState):
             self.ended, self.reason = str(event.get("ended", "completed")), str(event.get("reason") or "")
             self._say(t, "run", f"{self.ended}{': ' + self.reason if self.reason else ''}")
 
-    def _phase(self, t: float, event: Mapping[str, Any]) -> None:
+    def _phase(self, t: float, event: PhaseEvent) -> None:
         name = str(event["phase"])
         if event["state"] == "end":
             if self.phase == name:
@@ -305,49 +333,49 @@ class PageState(SystemState):
                 self.phases_begun[name] = t
             self._say(t, "phase", name.replace("-", " "))
 
-    def _fault(self, t: float, event: Mapping[str, Any]) -> None:
+    def _fault(self, t: float, event: FaultEvent) -> None:
         fault = self.latest_fault(str(event["name"]))
         said = action_state(fault.kind, str(event["state"]))
         if detail := event.get("detail"):
             said += f" ({detail})"
         self._say(t, "fault", f"{fault.name}: {said}")
 
-    def _deployment(self, t: float, event: Mapping[str, Any]) -> None:
+    def _deployment(self, t: float, event: DeploymentEvent) -> None:
         self._say(t, "deploy", str(event["text"]))
 
-    def _shift(self, t: float, event: Mapping[str, Any]) -> None:
+    def _shift(self, t: float, event: ShiftEvent) -> None:
         self._say(t, "shift", str(event["text"]))
 
-    def _pod(self, t: float, event: Mapping[str, Any]) -> None:
+    def _pod(self, t: float, event: PodChangeEvent) -> None:
         self._say(t, "pod", f"{event['node']} {event['text']}")
 
-    def _leader(self, t: float, event: Mapping[str, Any]) -> None:
+    def _leader(self, t: float, event: LeaderEvent) -> None:
         if event.get("node") is not None:
             self.elections.append(t)
 
-    def _split(self, t: float, event: Mapping[str, Any]) -> None:
+    def _split(self, t: float, event: SplitEvent) -> None:
         self._say(t, "partition", f"{event['group']} was split")
 
-    def _heat(self, t: float, event: Mapping[str, Any]) -> None:
+    def _heat(self, t: float, event: HeatEvent) -> None:
         self.partitions = panel_of(event)
 
-    def _verified(self, t: float, event: Mapping[str, Any]) -> None:
+    def _verified(self, t: float, event: VerifiedEvent) -> None:
         self.verified = scrub_rows(event)
 
-    def _node_added(self, t: float, event: Mapping[str, Any]) -> None:
+    def _node_added(self, t: float, event: NodeAddedEvent) -> None:
         self._say(t, "node", f"{event['node']} was added")
 
-    def _node(self, t: float, event: Mapping[str, Any]) -> None:
+    def _node(self, t: float, event: NodeStateEvent) -> None:
         name = str(event["node"])
         if event["state"] == "ended":
             self._say(t, "node", f"{name}: {self.died[name]}")
         else:
             self.troubles[name] = str(event.get("detail") or "unhealthy")[:120]
 
-    def _alarm(self, t: float, event: Mapping[str, Any]) -> None:
+    def _alarm(self, t: float, event: AlarmEvent) -> None:
         self._say(t, "alarm", f"{event['name']} {event['state']}")
 
-    def _monitor_incident(self, t: float, event: Mapping[str, Any]) -> None:
+    def _monitor_incident(self, t: float, event: MonitorIncidentEvent) -> None:
         name = str(event["name"])
         if event["state"] == "over":
             self.open_incidents.pop(name, None)
@@ -357,39 +385,39 @@ class PageState(SystemState):
             self.open_incidents[name] = OpenIncident(sane(event["began"]), recovered, who, is_practice)
         self._say(t, "incident", f"{name} {event['state']}")
 
-    def _alert(self, t: float, event: Mapping[str, Any]) -> None:
+    def _alert(self, t: float, event: AlertEvent) -> None:
         self._say(t, "alert", f"{event['name']} is {event['state']}")
         self.own.take_alert(t, event)
 
-    def _alerts(self, t: float, event: Mapping[str, Any]) -> None:
+    def _alerts(self, t: float, event: AlertsEvent) -> None:
         self.own.take_watch(event)
 
-    def _incident(self, t: float, event: Mapping[str, Any]) -> None:
+    def _incident(self, t: float, event: IncidentEvent) -> None:
         self.incident, self.postponed_why = str(event["state"]), str(event.get("why", ""))
         if self.incident in ENDINGS:
             self.deadline = None
 
-    def _lobby(self, t: float, event: Mapping[str, Any]) -> None:
+    def _lobby(self, t: float, event: LobbyEvent) -> None:
         self.is_in_lobby = event["state"] == "open"
         self.own.leave_out(event.get("left_out", ()))
 
-    def _deadline(self, t: float, event: Mapping[str, Any]) -> None:
+    def _deadline(self, t: float, event: DeadlineEvent) -> None:
         self.deadline = str(event["of"]), sane(event["until_s"])
 
-    def _awaited(self, t: float, event: Mapping[str, Any]) -> None:
+    def _awaited(self, t: float, event: AwaitedEvent) -> None:
         self.harmed_routes = list(map(str, event["harmed"]))
         self.unknown_routes = list(map(str, event["unknown"]))
 
-    def _remains(self, t: float, event: Mapping[str, Any]) -> None:
+    def _remains(self, t: float, event: RemainsEvent) -> None:
         self.remains = str(event["what"])
 
-    def _notify(self, t: float, event: Mapping[str, Any]) -> None:
+    def _notify(self, t: float, event: NotifyEvent) -> None:
         if event["result"] == "told":
             self.unreached.pop(str(event["receiver"]), None)
         else:
             self.unreached[str(event["receiver"])] = str(event.get("why") or event["result"])[:200]
 
-    def _canaries(self, t: float, event: Mapping[str, Any]) -> None:
+    def _canaries(self, t: float, event: CanariesEvent) -> None:
         if event["state"] == "begin":
             self.windows_boot_s, self.grace_s = (sane(event.get(name, 0.0)) for name in ("begin_boot", "grace_s"))
             self.own_alarms = {str(alarm["name"]): alarm.get("az") for alarm in event.get("alarms", ())}
@@ -397,19 +425,19 @@ class PageState(SystemState):
             self.services.condition_alarms = dict(event.get("condition_alarms", {}))
             self.services.steps = {str(name): dict(steps) for name, steps in dict(event.get("steps", {})).items()}
             self.limits_ms = [float(limit) for limit in event.get("limits_ms", ())]
-            self.watchdog_alarms, self.warnings, self.never_firing, self.read_only = (
-                [str(text) for text in event.get(name, ())]
-                for name in ("watchdog_alarms", "warnings", "never_firing", "read_only")
-            )
+            self.watchdog_alarms = list(map(str, event.get("watchdog_alarms", ())))
+            self.warnings = list(map(str, event.get("warnings", ())))
+            self.never_firing = list(map(str, event.get("never_firing", ())))
+            self.read_only = list(map(str, event.get("read_only", ())))
 
-    def _customers(self, t: float, event: Mapping[str, Any]) -> None:
+    def _customers(self, t: float, event: CustomersEvent) -> None:
         self.customers = {str(source): str(text)[:500] for source, text in dict(event["failing"]).items()}
 
-    def _probe(self, t: float, event: Mapping[str, Any]) -> None:
+    def _probe(self, t: float, event: ProbeEvent) -> None:
         result = f"{event.get('value')} {'holds' if event.get('ok') else 'FAILS'}"
         self._say(t, "steady state", f"{event.get('query')} {'has no data' if event.get('no_data') else result}")
 
-    def _note(self, t: float, event: Mapping[str, Any]) -> None:
+    def _note(self, t: float, event: NoteEvent) -> None:
         self._say(t, "note", str(event["text"]))
         if "alarm" in event:
             self._refusals[str(event["alarm"])] = str(event["detail"])
@@ -438,34 +466,34 @@ class PageState(SystemState):
         return names | besides | logged
 
 
-_HANDLERS = {
-    "run": PageState._run,
-    "phase": PageState._phase,
-    "fault": PageState._fault,
-    "deployment": PageState._deployment,
-    "shift": PageState._shift,
-    "pod": PageState._pod,
-    "leader": PageState._leader,
-    "split": PageState._split,
-    "heat": PageState._heat,
-    "verified": PageState._verified,
-    "node": PageState._node,
-    "node-added": PageState._node_added,
-    "alarm": PageState._alarm,
-    INCIDENT: PageState._monitor_incident,
-    "alert": PageState._alert,
-    "alerts": PageState._alerts,
-    "incident": PageState._incident,
-    "awaited": PageState._awaited,
-    "remains": PageState._remains,
-    "lobby": PageState._lobby,
-    "deadline": PageState._deadline,
-    "canaries": PageState._canaries,
-    "customers": PageState._customers,
-    "notify": PageState._notify,
-    "probe": PageState._probe,
-    "note": PageState._note,
-}
+_HANDLERS = dict([
+    handling(RunEvent, PageState._run),
+    handling(PhaseEvent, PageState._phase),
+    handling(FaultEvent, PageState._fault),
+    handling(DeploymentEvent, PageState._deployment),
+    handling(ShiftEvent, PageState._shift),
+    handling(PodChangeEvent, PageState._pod),
+    handling(LeaderEvent, PageState._leader),
+    handling(SplitEvent, PageState._split),
+    handling(HeatEvent, PageState._heat),
+    handling(VerifiedEvent, PageState._verified),
+    handling(NodeStateEvent, PageState._node),
+    handling(NodeAddedEvent, PageState._node_added),
+    handling(AlarmEvent, PageState._alarm),
+    handling(MonitorIncidentEvent, PageState._monitor_incident),
+    handling(AlertEvent, PageState._alert),
+    handling(AlertsEvent, PageState._alerts),
+    handling(IncidentEvent, PageState._incident),
+    handling(AwaitedEvent, PageState._awaited),
+    handling(RemainsEvent, PageState._remains),
+    handling(LobbyEvent, PageState._lobby),
+    handling(DeadlineEvent, PageState._deadline),
+    handling(CanariesEvent, PageState._canaries),
+    handling(CustomersEvent, PageState._customers),
+    handling(NotifyEvent, PageState._notify),
+    handling(ProbeEvent, PageState._probe),
+    handling(NoteEvent, PageState._note),
+])  # fmt: skip
 
 
 def latency_of(line: Mapping[str, Any], answered: int) -> Counter[int]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from canaries.history.incidents import RECOVERY, AlarmLog, Moment
-from canaries.incidents.events import INCIDENT
+from reports.rundir import Event
 
 CHANGES: Final = {"began": "it is opened", "worse": "it is worse, and pages again", "over": "it is over"}
 FAULTS: Final = {"injecting": "begins", "healed": "is healed"}
@@ -20,18 +20,18 @@ DELIVERIES: Final = {
 }
 
 
-def moments_of(event: Mapping[str, Any]) -> Iterator[Moment]:
-    at, kind = event["wall"], event["event"]
-    if kind == INCIDENT and event["state"] == "over":
+def moments_of(event: Event) -> Iterator[Moment]:
+    at = event["wall"]
+    if event["event"] == "monitor-incident" and event["state"] == "over":
         yield Moment(max(event["recovered"].values(), default=at), event["name"], RECOVERY, "")
-    if kind == INCIDENT and event["state"] in CHANGES:
+    if event["event"] == "monitor-incident" and event["state"] in CHANGES:
         yield Moment(at, event["name"], "incident", CHANGES[event["state"]])
-    elif kind == "notify":
-        for incident in {notice.get("incident") for notice in event["notices"]} - {"", None}:
+    elif event["event"] == "notify":
+        for incident in filter(None, {notice.get("incident") for notice in event["notices"]}):
             yield Moment(at, incident, "message", DELIVERIES[event["result"]].format(event["receiver"]))
-    elif kind == "fault" and event["state"] in FAULTS:
+    elif event["event"] == "fault" and event["state"] in FAULTS:
         yield Moment(at, "", "fault", f"{event['name']} {FAULTS[event['state']]}")
-    elif kind == "alarm" and event.get("game_day") and event.get("incident"):
+    elif event["event"] == "alarm" and event.get("game_day") and event.get("incident"):
         yield Moment(event.get("began", at), event["incident"], "fault", f"game day: {event['game_day']}")
 
 

@@ -1,23 +1,16 @@
-"""Incidents as the events of a run have them, in Unix seconds, and back. Pure.
-
-An alarm's event names its ``incident``. An event :data:`INCIDENT` has the whole state of one, but for its alarms.
-"""
+"""Incidents as the events of a run have them, in Unix seconds, and back. Pure."""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
-from typing import Any, Final
 
 from canaries.incidents.grouping import Grouping
 from canaries.incidents.incident import Firing, Incident, Kind, level_of
-
-INCIDENT: Final = "monitor-incident"
-UNVERIFIED: Final = "unverified"
-"""The event of an alarm that fires without data, with its ``last_failure``; that is None when it has data again."""
-
-Event = Mapping[str, Any]
+from reports.rundir import Event
+from reports.rundir.vocabulary import Times
+from reports.rundir.vocabulary.alarms import AlarmDetails, IncidentChange, MonitorIncidentEvent
 
 
 def incident_id(watched: str, alarm: str, wall: float) -> str:
@@ -26,12 +19,13 @@ def incident_id(watched: str, alarm: str, wall: float) -> str:
     return f"{datetime.fromtimestamp(wall, UTC):%Y%m%d}-{digest[:6]}"
 
 
-def fields_of_firing(firing: Firing) -> dict[str, Any]:
+def fields_of_firing(firing: Firing) -> AlarmDetails:
     return {"kind": firing.kind, "subject": firing.subject, "level": sorted(firing.level)}
 
 
-def fields_of(incident: Incident, wall_of: Callable[[float], float]) -> dict[str, Any]:
+def fields_of(incident: Incident, state: IncidentChange, wall_of: Callable[[float], float]) -> MonitorIncidentEvent:
     return {
+        "state": state,
         "name": incident.id,
         "kind": incident.kind,
         "service": incident.service,
@@ -67,7 +61,7 @@ class GameDayIncidents:
         return {**event, **fields_of_firing(firing), "incident": incident.id}
 
 
-def boot_of(wall: float, event: Event) -> float:
+def boot_of(wall: float, event: Times) -> float:
     """A time that an event names, on the boot clock. The wall clock may have been set since."""
     return float(wall - event["wall"] + event["boot"])
 
@@ -76,17 +70,17 @@ def incidents_in(events: Iterable[Event]) -> dict[str, Incident]:
     """Those that are not over after some events of alarms and incidents, by id. Their ``firing`` is left empty."""
     incidents: dict[str, Incident] = {}
     for event in events:
-        if event["event"] == INCIDENT and event["state"] == "over":
+        if event["event"] == "monitor-incident" and event["state"] == "over":
             incidents.pop(event["name"], None)
-        elif event["event"] == INCIDENT:
+        elif event["event"] == "monitor-incident":
             incidents[event["name"]] = _incident_of(event)
-        elif event.get("state") == "cleared" and event.get("incident") in incidents:
+        elif event["event"] == "alarm" and event.get("state") == "cleared" and event.get("incident") in incidents:
             recovered_s = boot_of(event.get("ended", event["wall"]), event)
             incidents[event["incident"]].recovered_s[event["subject"]] = recovered_s
     return incidents
 
 
-def _incident_of(event: Event) -> Incident:
+def _incident_of(event: MonitorIncidentEvent) -> Incident:
     return Incident(
         event["name"],
         event["kind"],

@@ -7,16 +7,17 @@ mistake in grouping costs a page its loudness, and never its subject.
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final, Literal, NamedTuple
+from typing import Final, NamedTuple
 
 from canaries.incidents.incident import Firing, Incident, has_ended, pages_again
+from reports.rundir.vocabulary.alarms import IncidentChange
 
 TOGETHER_S: Final = 120.0
 """Alarms whose first failures lie so close together are of one outage."""
 TRAILING_S: Final = 1800.0
 """While a whole service is down, each of its rare routes begins to fail only with its next request."""
 
-State = Literal["began", "worse", "grew", "acknowledged", "recovered", "over"]
+State = IncidentChange
 
 
 class Change(NamedTuple):

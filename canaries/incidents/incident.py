@@ -5,17 +5,18 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from typing import Final, Literal, NamedTuple
+from typing import Final, NamedTuple
 
 from canaries.model.catalog import Severity
+from reports.rundir.vocabulary.alarms import IncidentKind, IncidentStep
 
 CALM_S: Final = 300.0
 """So long after its end, an incident is over. A relapse before that belongs to it."""
 
-Kind = Literal["outage", "job", "data", "certificate", "monitor"]
+Kind = IncidentKind
 """Alarms of different kinds never share an incident. ``outage`` is trouble with availability, latency or traffic."""
 
-Step = Literal["critical", "customers", "whole"]
+Step = IncidentStep
 Level = frozenset[Step]
 """How bad an alarm is. A warning has no step. A critical one may also hurt customers, or the whole service."""
 

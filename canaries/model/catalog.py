@@ -12,9 +12,11 @@ from typing import Final, Literal
 
 import msgspec
 
+from reports.rundir.vocabulary.alarms import AlarmSeverity
+
 FILE: Final = "catalog.json"
 
-Severity = Literal["critical", "warning"]
+Severity = AlarmSeverity
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

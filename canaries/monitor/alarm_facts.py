@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from blackstart._shared.phrases import latency, percent, shortened, span
 from canaries.alarms.board import AlarmBoard
@@ -27,6 +27,7 @@ from canaries.monitor.excuses import Excuses, explains
 from canaries.monitor.mode import Mode
 from canaries.notify.labelling import NOTIFY_FILE_REFUSED, labels_of, severity_of
 from canaries.notify.notices import Seen
+from reports.rundir.vocabulary.alarms import AlarmEvent
 
 REFUSED_MAX_S: Final = 600.0
 """An edit that stays refused for so long is critical, since the next restart would end the monitor."""
@@ -35,8 +36,6 @@ UNDECIDED_S: Final = 60.0
 ALL: Final = "all endpoints"
 KINDS: Final[dict[Topic, Kind]] = {"job": "job", "data": "data", "certificate": "certificate", "monitor": "monitor"}
 """Any other topic is of an outage."""
-
-Fields = dict[str, Any]
 
 
 class AlarmFacts:
@@ -66,7 +65,7 @@ class AlarmFacts:
         self._failing, self._are_all_failing, self._do_customers_fail = {}, {}, {}
         self._overdue.intersection_update(self._firing)
 
-    def fields(self, change: AlarmChange) -> Fields:
+    def fields(self, change: AlarmChange) -> AlarmEvent:
         """Those of a change's event."""
         board, rule = self._board, change.rule
         is_custom = rule.annotations or rule.alert or (board.own and rule.name not in board.built_in)
@@ -199,7 +198,7 @@ class AlarmFacts:
         """Whether an alarm is about a single route, table or other group of a source's requests."""
         return rule.selection is not None and not rule.labels.keys().isdisjoint(rule.selection.by)
 
-    def as_logged(self, rule: Rule, event: Mapping[str, Any]) -> Rule:
+    def as_logged(self, rule: Rule, event: AlarmEvent) -> Rule:
         """After a restart, only its event knows the route or table of a source's alarm."""
         return replace(rule, labels={**event.get("labels", {}), **rule.labels}) if rule.selection else rule
 

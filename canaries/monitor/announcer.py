@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from blackstart._shared.phrases import period
 from canaries.alarms.board import AlarmBoard
@@ -17,14 +17,15 @@ from canaries.incidents.events import boot_of, fields_of_firing
 from canaries.incidents.incident import Incident
 from canaries.model.catalog import AlarmEntry
 from canaries.model.practice import FiringAlarm, OpenIncident
-from canaries.monitor.alarm_facts import AlarmFacts, Fields
-from canaries.monitor.canary_run import CanaryRun, unfinished
+from canaries.monitor.alarm_facts import AlarmFacts
+from canaries.monitor.canary_run import CanaryRun
 from canaries.monitor.excuses import Excuses
 from canaries.monitor.holding import Holding
 from canaries.monitor.incident_log import IncidentLog
 from canaries.monitor.mode import Mode
 from canaries.monitor.practice import Disturbances, Practice, Practices
 from canaries.notify.notices import Present
+from reports.rundir.vocabulary.alarms import AlarmDetails, AlarmEvent
 
 LINGER_S: Final = 60.0
 """After an outage, the alarms of its routes have so long to clear by themselves."""
@@ -70,7 +71,7 @@ class Announcer:
 
     def resume(self, recorded: Sequence[StoredAlarm]) -> None:
         """Go on with the alarms that earlier canaries left firing. ``recorded`` are those in the history."""
-        logged = {event["name"]: event for event in unfinished(self._run.remembered("alarm"))}
+        logged = self._run.unfinished_alarms()
         stored = {alarm.name: alarm for alarm in recorded}
         self.incidents.resume({name: event for name, event in logged.items() if not event.get("held")})
         rules = {alarm.rule.name: alarm.rule for alarm in self._board.all_alarms() if alarm.firing}
@@ -80,7 +81,7 @@ class Announcer:
         for alarm in stored.values():
             self._revise(alarm._replace(cleared=self._host.wall_s()))
 
-    def _resume(self, rule: Rule, event: Mapping[str, Any], stored: StoredAlarm | None) -> None:
+    def _resume(self, rule: Rule, event: AlarmEvent, stored: StoredAlarm | None) -> None:
         rule = self._facts.as_logged(rule, event)
         now_s = self._host.now_s()  # if its clock was ahead, a reboot has left it in the future
         began_s = min(boot_of(event["began"], event), now_s) if "began" in event else None
@@ -94,7 +95,8 @@ class Announcer:
         if event.get("held"):
             self.held.add(rule.name)
         elif not (event.get("incident") or event.get("duplicate")):  # an earlier release has paged for it
-            fields = {key: value for key, value in event.items() if key != "event"} | self._group(change)
+            fields: AlarmEvent = {**event, **self._group(change)}
+            del fields["event"]
             self._run.emit("alarm", **fields)
         if traffic := self._board.sources.traffic_of(rule.name):
             traffic.is_unverified = rule.name in self.incidents.grouping.unverified
@@ -124,32 +126,31 @@ class Announcer:
         self._practice.pop(change.name, None)
         if practice := self._practices.of(change.rule):
             self._practice[change.name] = practice
-            fields |= practice.fields
+            fields = {**fields, **practice.fields}
         if change.name in self.held:
             fields["held"] = True
         elif not self._facts.is_duplicate(change.rule):
-            fields |= self._group(change)
+            fields = {**fields, **self._group(change)}
         self._store(change.name)
         self._emit(fields)
 
-    def _group(self, change: AlarmChange) -> Fields:
+    def _group(self, change: AlarmChange) -> AlarmDetails:
         """Put an alarm that pages into its incident; return the further fields of its event."""
         alarm = self.firing[change.name]
         firing = self._facts.firing_of(change, alarm.severity, is_practice=change.name in self._practice)
         incident = self.incidents.fire(firing)
         self.firing[change.name] = alarm._replace(incident=incident)
         key = self._mode.page_key(firing)
-        return fields_of_firing(firing) | {"incident": incident} | ({"page_key": key} if key else {})
+        return {**fields_of_firing(firing), "incident": incident, **({"page_key": key} if key else {})}
 
     def _clear(self, change: AlarmChange) -> None:
-        fields = self._facts.fields(change) | self._end(change.name, change.began_s, change.ended_s)
-        self._emit(fields)
+        self._emit({**self._facts.fields(change), **self._end(change.name, change.began_s, change.ended_s)})
 
     def withdraw(self, name: str, why: str) -> None:
         """Clear an alarm whose subject or rule has gone."""
-        self._emit({"name": name, "state": "cleared", "why": why} | self._end(name, None, None))
+        self._emit({**AlarmEvent(name=name, state="cleared", why=why), **self._end(name, None, None)})
 
-    def _end(self, name: str, began_s: float | None, ended_s: float | None) -> Fields:
+    def _end(self, name: str, began_s: float | None, ended_s: float | None) -> AlarmDetails:
         """Forget an alarm that clears; return the further fields of its event."""
         now_s, fired = self._host.now_s(), self._changes.pop(name, None)
         self.held.discard(name)
@@ -163,7 +164,8 @@ class Announcer:
         times = {"first_failure": self._wall(began_s), "recovery": self._wall(ended_s), "cleared": self._wall(now_s)}
         alarm = alarm._replace(**times)  # type: ignore[arg-type]
         self._revise(alarm)
-        return fields | {"began": alarm.began, "ended": alarm.ended}
+        assert alarm.ended is not None  # it has just cleared
+        return {**fields, "began": alarm.began, "ended": alarm.ended}
 
     def review(self, actions: Sequence[Action], now_s: float) -> None:
         """Follow what has changed about the alarms that fire, and what people have done."""
@@ -322,7 +324,7 @@ class Announcer:
             self._run.backlog.write(partial(self._alarm_log.add_alarm, row))
         self._board.endpoints.bursts.clear()
 
-    def _emit(self, fields: Fields) -> None:
+    def _emit(self, fields: AlarmEvent) -> None:
         self._run.emit("alarm", **fields)
         text = f"alarm {fields['name']} {fields['state']}"
         style = "bold red" if fields["state"] == "fired" else "green"

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol
 
 import msgspec
 
@@ -24,7 +24,6 @@ from canaries.alarms.findings import FindingRule, Found
 from canaries.checks.fleet import CanaryFleet
 from canaries.history.series import copy_database
 from canaries.history.timeline import moments_of, record_moments
-from canaries.incidents.events import INCIDENT, UNVERIFIED
 from canaries.model.config import Endpoint
 from canaries.model.host import THIS_HOST, Host
 from canaries.monitor.backlog import DISK_ERRORS, Backlog
@@ -34,16 +33,20 @@ from canaries.notify.spare import Spare
 from canaries.notify.store import FILE as OUTBOX
 from canaries.sources.routers import NO_ROUTERS, RouterMetrics
 from loadgen.fleet import Credentials, Launcher
-from reports.rundir import EventLog, Plan, Probe, RunDir, read_events
-from reports.rundir.events import times_of
+from reports.rundir import Event, EventLog, Plan, Probe, RunDir, read_events
+from reports.rundir.events import as_emit, decode_event, events_of, times_of, unchecked
 from reports.rundir.tail import Tail
+from reports.rundir.vocabulary import Times
+from reports.rundir.vocabulary.alarms import AlarmEvent
+from reports.rundir.vocabulary.game_days import Ended
 
 KEEP_BYTES = 16 << 20
 """Probe log size per canary, about 60,000 probes. The series keeps the windows of earlier weeks."""
+Remembered = Literal["alarm", "monitor-incident", "unverified", "fault", "notify"]
 NEEDED = {
     "alarm": {"name", "state"},
-    INCIDENT: {"name", "state", "began"},
-    UNVERIFIED: {"name", "last_failure"},
+    "monitor-incident": {"name", "state", "began"},
+    "unverified": {"name", "last_failure"},
     "fault": {"name", "state", "fault_kind", "targets"},
     "notify": {"receiver", "result", "notices"},
 }
@@ -115,7 +118,7 @@ class MonitorTarget:
 class EventListener(Protocol):
     """Receives every event of a canary run. Must not block."""
 
-    def hear(self, event: dict[str, Any]) -> None:
+    def hear(self, event: Event) -> None:
         """Receive a logged event."""
 
     def follow(self, present: Present) -> None:
@@ -153,7 +156,7 @@ class CanaryRun:
             self._events = [self._take_over(event) for event in (*open_incidents(earlier), *unfinished(earlier))]
         self.firing: set[str] = set()
         """Alarms that were firing when the previous canaries ended."""
-        for event in self.remembered("alarm"):
+        for event in events_of(AlarmEvent, self._events):
             (self.firing.add if event["state"] == "fired" else self.firing.discard)(event["name"])
         self._told: dict[str, tuple[str, ...]] = {}
         self.listener: EventListener | None = None
@@ -162,9 +165,10 @@ class CanaryRun:
         self.update_plan(watched.plan)
         self.emit("run", state="begin", playbook="canaries", cluster=watched.id, again=again)
 
+    @as_emit
     def emit(self, event: str, **fields: Any) -> None:
         """Append to the event log; thread-safe."""
-        written = {**self._times(self.host.wall_s()), "event": event, **fields}
+        written = unchecked({**self._times(self.host.wall_s()), "event": event, **fields})
         self.backlog.write(partial(self._log, written))
         if moments := list(moments_of(written)):
             self.backlog.write(partial(record_moments, self.run.canaries, moments))
@@ -196,16 +200,20 @@ class CanaryRun:
         if self.listener is not None:
             self.listener.follow(present)
 
-    def remembered(self, *kinds: str) -> list[dict[str, Any]]:
+    def remembered(self, *kinds: Remembered) -> list[Event]:
         """Return the events of the given kinds that earlier canary runs logged in this run directory."""
         return [event for event in self._events if event["event"] in kinds]
 
-    def restore(self, event: dict[str, Any]) -> None:
+    def unfinished_alarms(self) -> dict[str, AlarmEvent]:
+        """The last event of each alarm that earlier canaries left firing, by name."""
+        return {event["name"]: event for event in events_of(AlarmEvent, unfinished(self.remembered("alarm")))}
+
+    def restore(self, event: AlarmEvent) -> None:
         """Log again that an alarm of the earlier canaries has fired or cleared."""
         self._events.append(self._take_over(event))
         (self.firing.add if event["state"] == "fired" else self.firing.discard)(event["name"])
 
-    def close(self, ended: str) -> None:
+    def close(self, ended: Ended) -> None:
         """Log the end of the run and unlock."""
         if self.listener is not None:
             self.listener.close()
@@ -270,7 +278,7 @@ class CanaryRun:
         except OSError as error:
             raise InputError(f"cannot lock {self.run.path}: {error.strerror}", hint="Use another --out.") from error
 
-    def _log(self, event: dict[str, Any]) -> None:
+    def _log(self, event: Event) -> None:
         self._rotate()
         self.log.write(event)
 
@@ -286,13 +294,13 @@ class CanaryRun:
         self.log.close()
         self.log = EventLog(path, self.run.start_boot_s)
 
-    def _take_over(self, event: dict[str, Any]) -> dict[str, Any]:
+    def _take_over(self, event: Event) -> Event:
         """Log an event of the past, keeping its wall-clock time."""
-        copy = event | self._times(event["wall"])
+        copy = unchecked({**event, **self._times(event["wall"])})
         self.backlog.write(partial(self._log, copy))
         return copy
 
-    def _times(self, wall_s: float) -> dict[str, float]:
+    def _times(self, wall_s: float) -> Times:
         return times_of(self.run.start_boot_s, wall_s - self.host.wall_of(0.0), wall_s)
 
     def _now(self) -> datetime:
@@ -313,13 +321,13 @@ def _inherit(before: RunDir, run: RunDir) -> None:
             shutil.copy(path, run.canaries)
 
 
-def remember(path: Path) -> list[dict[str, Any]]:
+def remember(path: Path) -> list[Event]:
     """Read the alarm, notification and fault events at the end of a log, in order."""
     events = []
     tail = Tail(path, REMEMBERED_BYTES)
     for line in tail.lines(2 * REMEMBERED_BYTES):
         try:
-            event = msgspec.json.decode(line, type=dict[str, Any])
+            event = decode_event(line)
         except msgspec.DecodeError:
             continue
         needed = NEEDED.get(event.get("event", ""))
@@ -329,34 +337,35 @@ def remember(path: Path) -> list[dict[str, Any]]:
     return events
 
 
-def unfinished(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def unfinished(events: Iterable[Event]) -> list[Event]:
     """Select the alarm and notification events of alarms that fired and never cleared."""
-    on: dict[str, list[dict[str, Any]]] = {}
+    on: dict[str, list[Event]] = {}
     for event in events:
         if event["event"] == "alarm":
             held = [earlier for earlier in on.pop(event["name"], ()) if earlier.get("held")]
             if event["state"] == "fired":
                 on[event["name"]] = [*held[:1], event]
-        if event["event"] == UNVERIFIED and event["name"] in on:
+        if event["event"] == "unverified" and event["name"] in on:
             on[event["name"]].append(event)
-        for notice in event.get("notices", ()):
-            if notice["alarm"] in on:
-                on[notice["alarm"]].append({**event, "notices": [notice]})
+        if event["event"] == "notify":
+            for notice in event.get("notices", ()):
+                if notice["alarm"] in on:
+                    on[notice["alarm"]].append(event | {"notices": [notice]})
     return [event for about in on.values() for event in about]
 
 
-def open_incidents(events: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def open_incidents(events: Iterable[Event]) -> list[Event]:
     """Select the last event of each incident that is not over."""
-    last = {event["name"]: event for event in events if event["event"] == INCIDENT}
+    last = {event["name"]: event for event in events if event["event"] == "monitor-incident"}
     return [event for event in last.values() if event["state"] != "over"]
 
 
-def standing(events: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def standing(events: list[Event]) -> list[Event]:
     """Reduce an event log to the current state: the latest event of each subject that has not ended, by time."""
-    last: dict[tuple[Any, ...], dict[str, Any]] = {}
+    last: dict[tuple[Any, ...], Event] = {}
     for event in events:
         kind = event.get("event")
-        if kind not in ("alarm", "notify", "note", UNVERIFIED):
+        if kind not in ("alarm", "notify", "note", "unverified"):
             last[kind, event.get("group") or event.get("node") or event.get("name")] = event
     for event in unfinished(event for event in events if event.get("event") in NEEDED):
         last[event["event"], *(str(event.get(key)) for key in ("name", "held", "receiver", "result", "notices"))] = (

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Final
+from typing import Final
 
 from canaries.history.actions import Action
-from canaries.incidents.events import INCIDENT, UNVERIFIED, boot_of, fields_of, incident_id, incidents_in
+from canaries.incidents.events import boot_of, fields_of, incident_id, incidents_in
 from canaries.incidents.grouping import Change, Grouping
 from canaries.incidents.incident import Firing, Incident
 from canaries.monitor.canary_run import CanaryRun, unfinished
+from reports.rundir.vocabulary.alarms import AlarmDetails, AlarmEvent
 
 STYLES: Final = {"began": "bold red", "worse": "bold red", "acknowledged": "yellow", "over": "green"}
 """The changes that are printed."""
@@ -28,11 +29,11 @@ class IncidentLog:
         self._taken: set[Action] = set()
         self._run, self._host, self._say = canary_run, canary_run.host, say
 
-    def resume(self, firing: Mapping[str, Mapping[str, Any]]) -> None:
+    def resume(self, firing: Mapping[str, AlarmEvent]) -> None:
         """Go on with the incidents of earlier canaries. ``firing`` has the event of each alarm that has paged."""
-        incidents = incidents_in(self._run.remembered("alarm", INCIDENT))
-        logged = unfinished(self._run.remembered("alarm", UNVERIFIED))
-        for name, doubt in {one["name"]: one for one in logged if one["event"] == UNVERIFIED}.items():
+        incidents = incidents_in(self._run.remembered("alarm", "monitor-incident"))
+        logged = unfinished(self._run.remembered("alarm", "unverified"))
+        for name, doubt in {one["name"]: one for one in logged if one["event"] == "unverified"}.items():
             if doubt["last_failure"] is not None:
                 self.grouping.unverified[name] = boot_of(doubt["last_failure"], doubt)
                 self._doubted[name] = doubt["wall"]
@@ -60,7 +61,7 @@ class IncidentLog:
             self._log(change)
         return change.incident.id
 
-    def clear(self, name: str, recovered_s: float) -> dict[str, Any]:
+    def clear(self, name: str, recovered_s: float) -> AlarmDetails:
         """Take an alarm that has cleared; return the further fields of its event."""
         incident = self.grouping.incident_of(name)
         subject = incident.firing[name] if incident else ""
@@ -76,7 +77,7 @@ class IncidentLog:
     def doubt(self, name: str, failed_s: float | None) -> None:
         """Note that an alarm fires without data since its last failure, or with None that it has data again."""
         last_failure = None if failed_s is None else round(self._host.wall_of(failed_s), 3)
-        self._run.emit(UNVERIFIED, name=name, last_failure=last_failure)
+        self._run.emit("unverified", name=name, last_failure=last_failure)
         if failed_s is None:
             del self.grouping.unverified[name], self._doubted[name]
         else:
@@ -116,7 +117,7 @@ class IncidentLog:
         if change is None:
             return
         incident, state = change
-        self._run.emit(INCIDENT, state=state, **fields_of(incident, self._host.wall_of))
+        self._run.emit("monitor-incident", **fields_of(incident, state, self._host.wall_of))
         if state in STYLES:
             words = {"began": "has begun", "acknowledged": f"is acknowledged by {incident.acknowledged_by}"}
             self._say(f"incident {incident.id} {words.get(state, f'is {state}')}", STYLES[state])

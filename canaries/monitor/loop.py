@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal
+from typing import Literal, Unpack
 
 from msgspec.structs import replace
 from rich.console import Console
@@ -43,7 +43,7 @@ from canaries.model.timing import window_for
 from canaries.monitor.accounts import Accounts
 from canaries.monitor.announcer import Announcer
 from canaries.monitor.boards import BoardSettings, board_of
-from canaries.monitor.canary_run import CanaryRun, TargetObserver, unfinished
+from canaries.monitor.canary_run import CanaryRun, TargetObserver
 from canaries.monitor.display import (
     LONG_S,
 )
@@ -62,6 +62,8 @@ from canaries.notify.routing import route
 from canaries.rules.feasibility import ProbeSchedule, never_firing
 from canaries.sources.feed import LAG_S, STEP_S, step_of
 from reports.rundir import Probe
+from reports.rundir.vocabulary.alarms import AlarmEvent
+from reports.rundir.vocabulary.game_days import NoteDetails
 
 LOOK_S = 0.25
 DRAW_S = 1.0
@@ -192,7 +194,7 @@ class MonitorLoop:
         changes = self.watchdog.report(REFUSED[file], True, self.host.now_s(), told)
         self._announce([change._replace(detail=why) for change in changes])
 
-    def note(self, text: str, **fields: str) -> None:
+    def note(self, text: str, **fields: Unpack[NoteDetails]) -> None:
         self.canary_run.emit("note", text=text, **fields)
         self.terminal.print(text, "yellow")
 
@@ -202,7 +204,7 @@ class MonitorLoop:
         windows = [window.moved(-booted) for window in self.series.since(since, self._settings.window_s)]
         incidents = read_alarms(self.canary_run.run.canaries, since=since)
         firing = [incident for incident in incidents if incident.cleared is None]
-        logged = {event["name"]: event for event in unfinished(self.canary_run.remembered("alarm"))}
+        logged = self.canary_run.unfinished_alarms()
         # After a crash on a full disk, the history lacks what has fired.
         courses = {name: Course(boot_of(event["began"], event)) for name, event in logged.items() if event.get("began")}
         courses |= {one.name: _course_of(one, logged.get(one.name), booted) for one in firing}
@@ -286,9 +288,10 @@ class MonitorLoop:
         known = set(self.warnings) - set(of_receivers)  # a page that would not arrive is worth repeating
         denials = [denial_of(endpoint, self.operations) for endpoint in self.fleet.endpoints if endpoint.denied]
         self.warnings = [*denials, *dead.values(), *self.watchlist.warnings, *self.canary_run.warnings, *of_receivers]
-        limits = {"warnings": self.warnings, "never_firing": list(dead), "read_only": self.read_only}
-        standalone = {"each": self.board.each, "resumed": resumed}
-        self.canary_run.emit("canaries", state="begin", **self.board.described(), **standalone, **limits)
+        self.canary_run.emit(
+            "canaries", state="begin", **self.board.described(), each=self.board.each, resumed=resumed,
+            warnings=self.warnings, never_firing=list(dead), read_only=self.read_only,
+        )  # fmt: skip
         for text in self.warnings:
             if text not in known:
                 self.terminal.console.print(
@@ -548,7 +551,7 @@ class MonitorLoop:
         self.accounts.update()
 
 
-def _course_of(alarm: StoredAlarm, event: Mapping[str, Any] | None, booted: float) -> Course:
+def _course_of(alarm: StoredAlarm, event: AlarmEvent | None, booted: float) -> Course:
     """If the clock has been set since an alarm was stored, only its event still tells when it began."""
     if event is not None and "began" in event and abs(event["wall"] - event["boot"] - booted) > 1:
         return Course(boot_of(event["began"], event), None, bool(alarm.is_partial))

@@ -15,6 +15,7 @@ from canaries.model.practice import RECOVERY_S, Lease
 from canaries.monitor.alarm_facts import AlarmFacts
 from canaries.monitor.excuses import explains
 from reports.judges.alerts.selector import selector_of
+from reports.rundir.vocabulary.alarms import AlarmDetails
 
 AFTERMATH_S: Final = 60.0
 """An alarm may fire so much later than its windows suggest, as after a metric's scrapes."""
@@ -29,10 +30,13 @@ class Practice(NamedTuple):
     is_withheld: bool = False
 
     @property
-    def fields(self) -> dict[str, str | bool]:
+    def fields(self) -> AlarmDetails:
         """Those of the alarm's event."""
-        fields: dict[str, str | bool] = {"game_day": self.name, "lease": self.lease, "withheld": self.is_withheld}
-        return {name: value for name, value in fields.items() if value}
+        return {
+            **({"game_day": self.name} if self.name else {}),
+            **({"lease": self.lease} if self.lease else {}),
+            **({"withheld": True} if self.is_withheld else {}),
+        }
 
 
 class Disturbances:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 from canaries.notify.notices import Notice
+from reports.rundir import Event
 
 
 class GameDayMarks:
@@ -17,16 +16,17 @@ class GameDayMarks:
         self._game_day = game_day
         self._begun: dict[tuple[str, str], Notice] = {}
 
-    def hear(self, event: Mapping[str, Any]) -> Notice | None:
+    def hear(self, event: Event) -> Notice | None:
         """Return an annotation if the event starts or ends a fault or the game day."""
-        match event["event"], event.get("state"):
-            case "fault", "injected":
+        if event["event"] == "fault":
+            if event.get("state") == "injected":
                 return self._begin("fault", event["name"], event["wall"])
-            case "fault", "healed":
+            if event.get("state") == "healed":
                 return self._end("fault", event["name"], event["wall"])
-            case "run", "begin" if self._game_day:
+        if event["event"] == "run":
+            if event.get("state") == "begin" and self._game_day:
                 return self._begin("game-day", self._game_day, event["wall"])
-            case "run", "end":
+            if event.get("state") == "end":
                 return self._end("game-day", self._game_day, event["wall"])
         return None
 

@@ -9,8 +9,10 @@ from urllib.parse import quote, urljoin
 
 from blackstart._shared.masking.files import restored
 from canaries.incidents.incident import Kind, Step
+from reports.rundir import Event
+from reports.rundir.vocabulary.alarms import AlarmEvent, NoticeState
 
-State = Literal["fired", "cleared", "heartbeat", "test", "began", "ended"]
+State = NoticeState
 """The last two are of faults and game days."""
 News = Literal["began", "worse", "update", "acknowledged", "reminder", "over"]
 """Only the first two wake anybody."""
@@ -154,15 +156,15 @@ class Episodes:
         self.on: MutableMapping[str, Notice] = {}
         """Alarms that fire, by name, as was said when they began to."""
 
-    def hear(self, event: Mapping[str, Any]) -> Notice | None:
+    def hear(self, event: Event) -> Notice | None:
         """Return a notification if an alarm fired or cleared."""
         if event["event"] != "alarm" or (event.get("duplicate") and event["name"] not in self.on):
             return None
         name, why, share = event["name"], event.get("why", ""), _availability_in(event)
         if event["state"] == "cleared":
             begun = self.on.pop(name, None)
-            end = {"cleared_s": event["wall"], "availability": share, "why": why, "cause": why}
-            times = {"began_s": event["began"], "ended_s": event["ended"]} if "ended" in event else {}
+            end: dict[str, Any] = {"cleared_s": event["wall"], "availability": share, "why": why, "cause": why}
+            times: dict[str, Any] = {"began_s": event["began"], "ended_s": event["ended"]} if "ended" in event else {}
             times["incident_began_s"] = event.get("incident_began")
             return begun and replace(begun, state="cleared", **end, **times)
         if event.get("held"):
@@ -192,7 +194,7 @@ class Episodes:
         self.on[name] = replace(notice, **_grouping_in(event, notice))
         return self.on[name]
 
-    def _regroup(self, notice: Notice, event: Mapping[str, Any]) -> Notice | None:
+    def _regroup(self, notice: Notice, event: AlarmEvent) -> Notice | None:
         """An alarm that a release without incidents has left firing gets one."""
         if notice.incident or "incident" not in event:
             return None
@@ -200,7 +202,7 @@ class Episodes:
         return self.on[notice.alarm]
 
 
-def _grouping_in(event: Mapping[str, Any], notice: Notice) -> dict[str, Any]:
+def _grouping_in(event: AlarmEvent, notice: Notice) -> dict[str, Any]:
     return {
         "incident": event.get("incident", ""),
         "kind": event.get("kind", notice.kind),
@@ -211,10 +213,9 @@ def _grouping_in(event: Mapping[str, Any], notice: Notice) -> dict[str, Any]:
     }
 
 
-def _availability_in(event: Mapping[str, Any]) -> float | None:
+def _availability_in(event: AlarmEvent) -> float | None:
     """The latest share of an alarm, unless it is a share of something else, such as fast answers."""
     is_under_threshold = event.get("topic") == "availability" and event.get("threshold") is not None
     if not event.get("shares") or (event.get("why") and not is_under_threshold):
         return None
-    share: float | None = event["shares"][-1]
-    return share
+    return event["shares"][-1]

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import dropwhile, takewhile
-from typing import Any, Final, Literal, Protocol
+from typing import Any, Final, Protocol
 
 from canaries.model.host import NEVER, THIS_HOST, Host, Worker
 from canaries.notify.delivery import DeliveryResult, deliver
@@ -21,6 +21,9 @@ from canaries.notify.notices import Episodes, Message, Notice, Present
 from canaries.notify.outbox import NoticeQueue, RepeatedAlarms
 from canaries.notify.people import Pace, PeoplesQueue
 from canaries.notify.store import Store
+from reports.rundir import Event
+from reports.rundir.events import events_of, unchecked
+from reports.rundir.vocabulary.alarms import AlarmEvent, Delivery
 
 WATCHING: Final = "blackstart-canaries-watch"
 """The heartbeat's name among alarms."""
@@ -29,7 +32,7 @@ ALIVE_S: Final = 15.0
 """Heartbeats stop if alarms have not been evaluated for this long."""
 CLEARINGS_KEPT_S: Final = 30 * 86400.0
 """Longer than a clearing waits to reach the event log, even on a full disk. Removed endpoints would add up."""
-Result = Literal["told", "failing", "given-up", "left"]
+Result = Delivery
 """``failing`` is reported once, then retried; ``left`` was undelivered when the canaries ended."""
 
 
@@ -203,7 +206,7 @@ class Notifier:
         with self._store.lock:
             return set(self._episodes.on)
 
-    def resume(self, events: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    def resume(self, events: Sequence[Event]) -> list[AlarmEvent]:
         """Add to the store what only the event log of earlier canaries has. Call it before :meth:`start`.
 
         Returns the changes that only the store has, as events: the log is not synced, so a power cut takes its end.
@@ -231,7 +234,7 @@ class Notifier:
         for sender in self._of_alarms:
             for notice in stored.values():
                 sender.add(notice)
-        return list(map(_as_event, unlogged.values()))
+        return events_of(AlarmEvent, map(_as_event, unlogged.values()))
 
     def _clearings_of(self, episodes: Mapping[str, Notice]) -> dict[str, Notice]:
         """The stored clearings that have ended these episodes. The others are no longer needed."""
@@ -275,7 +278,7 @@ class Notifier:
         for sender in self._senders:
             sender.wake()
 
-    def hear(self, event: Mapping[str, Any]) -> None:
+    def hear(self, event: Event) -> None:
         """Queue the notifications and annotations that a run event causes, without blocking.
 
         People are told at the next :meth:`follow`, so that the alarms of one moment make one message.
@@ -343,17 +346,19 @@ class Notifier:
         return PeoplesQueue(*common, pace=pace, present=lambda: self._present, wall_of=self._host.wall_of)
 
 
-def _as_event(notice: Notice) -> dict[str, Any]:
+def _as_event(notice: Notice) -> Event:
     event: dict[str, Any] = {"event": "alarm", "name": notice.alarm, "state": notice.state, "why": notice.why}
     if notice.state == "cleared":
-        return event | {"wall": notice.cleared_s, "began": notice.began, "ended": notice.ended}
+        return unchecked(event | {"wall": notice.cleared_s, "began": notice.began, "ended": notice.ended})
     fields = ("az", "labels", "severity", "topic", "endpoint", "title", "incident", "kind", "subject", "level")
     event |= {"game_day": notice.game_day} if notice.game_day else {}
     event |= {"withheld": True} if notice.is_withheld else {}
-    return event | {"wall": notice.since_s, "began": notice.began} | {name: getattr(notice, name) for name in fields}
+    return unchecked(
+        event | {"wall": notice.since_s, "began": notice.began} | {name: getattr(notice, name) for name in fields}
+    )
 
 
-def _take_over(sender: Sender, changes: Sequence[Notice], events: Sequence[Mapping[str, Any]]) -> None:
+def _take_over(sender: Sender, changes: Sequence[Notice], events: Sequence[Event]) -> None:
     """Queue the changes that the event log shows as undelivered, for want of a store that can be read."""
     reports = [event for event in events if event["event"] == "notify" and event["receiver"] == sender.receiver.name]
     mentioned, delivered = set(), set()

@@ -27,6 +27,7 @@ from reports.judges.alerts.reasons import why_unable
 from reports.judges.alerts.selector import selector_of
 from reports.judges.drill import secrecy
 from reports.rundir import Verdict
+from reports.rundir.vocabulary.alarms import ServedRow
 
 UNREADABLE_S: Final = 30.0
 SETTLE_S: Final = 120.0
@@ -181,7 +182,7 @@ class Practice:
         is_named = any(selector_of(text).matches(alarm.name, alarm.labels) for text in self._lease.alarms)
         return is_named and bool(self._recovered_by) and alarm.labels["topic"] != "data"
 
-    def _customers(self) -> Iterator[dict[str, object]]:
+    def _customers(self) -> Iterator[ServedRow]:
         served = self.reader.latest.served.get(self._lease.key, [])
         for source in sorted({name for name, _, _ in served}):
             parts = [(part, requests) for name, part, requests in served if name == source]
@@ -220,6 +221,6 @@ def recovery_of(playbook: Playbook) -> float:
     return max(filter(None, given), default=RECOVERY_S)
 
 
-def _row(source: str, part: str, requests: Requests) -> dict[str, object]:
-    counts = {"requests": round(requests.total), "failed": round(requests.server_error)}
-    return {"source": source, "part": part, **counts, "p99_ms": requests.percentile_ms(0.99)}
+def _row(source: str, part: str, requests: Requests) -> ServedRow:
+    total, failed = round(requests.total), round(requests.server_error)
+    return ServedRow(source=source, part=part, requests=total, failed=failed, p99_ms=requests.percentile_ms(0.99))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, Generic, Literal, NamedTuple, TypeVar
 
 import msgspec
 
@@ -20,10 +20,11 @@ from chaos.playbook.questions import ADDRESS
 from reports.judges.alerts.selector import NAME, selector_of
 from reports.judges.alerts.timeline import Rule
 from reports.rundir.verdict import Reality
+from reports.rundir.vocabulary.alarms import AlertmanagerState, AlertState
 
 LIMIT_S: Final = 4.0
 POINTS_MAX: Final = 1000
-STATES: Final = {
+STATES: Final[dict[str, AlertState | Literal[""]]] = {
     "pending": "pending",
     "firing": "firing",
     "alerting": "firing",
@@ -51,8 +52,8 @@ class Alert(NamedTuple):
 class State(NamedTuple):
     """The state of one alert in Prometheus and, while it is firing, in Alertmanager. A monitor's alarm has both."""
 
-    prometheus: str
-    alertmanager: str = ""
+    prometheus: AlertState
+    alertmanager: AlertmanagerState = ""
     monitor: Reality = ""
 
 
@@ -135,9 +136,9 @@ class Servers:
                     errors[plain(rule.name)] = plain(rule.last_error)
         return rules, errors
 
-    def alerts(self) -> dict[Alert, str]:
+    def alerts(self) -> dict[Alert, AlertState]:
         """Whether each active alert is ``pending`` or ``firing``."""
-        active = {}
+        active: dict[Alert, AlertState] = {}
         for alert in self._get("Prometheus", "/api/v1/alerts", _Answer[_Alerts]).data.alerts:
             state = alert.state.partition(" (")[0].lower()
             if state in STAND_INS:
@@ -145,15 +146,15 @@ class Servers:
                 active[_alert_of(alert.labels | names)] = "firing"
             elif state not in STATES:
                 raise Unreadable(f"Prometheus has an alert in the unknown state '{plain(alert.state)}'")
-            elif STATES[state]:
-                active[_alert_of(alert.labels)] = STATES[state]
+            elif known := STATES[state]:
+                active[_alert_of(alert.labels)] = known
         return active
 
-    def received(self) -> dict[str, list[tuple[dict[str, str], str]]]:
+    def received(self) -> dict[str, list[tuple[dict[str, str], AlertmanagerState]]]:
         """By name, the labels of Alertmanager's alerts, each with ``active``, ``silenced`` or ``inhibited``."""
-        by_name: dict[str, list[tuple[dict[str, str], str]]] = {}
+        by_name: dict[str, list[tuple[dict[str, str], AlertmanagerState]]] = {}
         for alert in self._get("Alertmanager", "/api/v2/alerts", list[_Received]) if self.has_alertmanager else ():
-            state = "active"
+            state: AlertmanagerState = "active"
             if alert.status.silenced_by:
                 state = "silenced"
             elif alert.status.inhibited_by:
@@ -190,9 +191,12 @@ class Servers:
         return max(map(milliseconds, intervals), default=0) / 1000
 
 
-def _fate_of(alert: Alert, received: Mapping[str, Sequence[tuple[Mapping[str, str], str]]]) -> str:
+def _fate_of(
+    alert: Alert, received: Mapping[str, Sequence[tuple[Mapping[str, str], AlertmanagerState]]]
+) -> AlertmanagerState:
     """Its state in Alertmanager, if that has it. On the way, labels may have been added or dropped."""
-    best, fate = -1, ""
+    best = -1
+    fate: AlertmanagerState = ""
     for labels, state in received.get(alert.name, ()):
         shared = [labels[label] == value for label, value in alert.labels if label in labels]
         if all(shared) and len(shared) > best:

@@ -16,6 +16,7 @@ from chaos.alerts.servers import Alert, Servers, State, Unreadable, refuse_unkno
 from reports.judges.alerts.selector import selector_of
 from reports.judges.alerts.timeline import Rule
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.alarms import AlertEvent
 
 POLL_S: Final = 0.5
 GAP_S: Final = 5.0
@@ -152,9 +153,13 @@ class AlertWatch:
             fixed = {label: value for label, value in rule.labels.items() if "{{" not in value}
             if rule.name == alert.name and fixed.items() <= labels.items():
                 waits_s.append(rule.for_s)
-        states = {"state": state.prometheus, "alertmanager": state.alertmanager}
-        states |= {"monitor": state.monitor} if state.monitor else {}
-        self._emit("alert", name=alert.name, labels=labels, for_s=min(waits_s, default=0.0), **states)
+        for_s = min(waits_s, default=0.0)
+        event = AlertEvent(
+            name=alert.name, labels=labels, for_s=for_s, state=state.prometheus, alertmanager=state.alertmanager
+        )
+        if state.monitor:
+            event["monitor"] = state.monitor
+        self._emit("alert", **event)
 
     def _look_up_series(self, servers: Servers, series: dict[str, dict[str, list[list[float]]]]) -> None:
         """Add when the selectors of each rule had series, first of those that the playbook names."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import msgspec
 import typer
@@ -44,7 +44,7 @@ from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
 from chaos.search.result import REPEATS_MAX
 from reports.judges.drill.secrecy import event_for_terminal, public_event
-from reports.rundir import Verdict
+from reports.rundir import Event, Verdict
 
 if TYPE_CHECKING:
     from chaos.commands.drills.pages import HostedDrill
@@ -319,7 +319,7 @@ def play(
     """Run the game day with live display and notifications."""
     pages = drill or page
 
-    def tell(event: dict[str, Any]) -> None:
+    def tell(event: Event) -> None:
         if pages is not None and (event["event"], event.get("state")) == ("run", "begin"):
             pages.show(game.run.path)
         is_hidden = prepared.playbook.is_hidden

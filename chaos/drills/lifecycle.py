@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from reports.judges.drill.player_steps import Kind, PlayerStep
+from reports.judges.drill.player_steps import PlayerStep
+from reports.rundir.vocabulary.drills import StepKind
 
 Settings = Mapping[str, object]
 """Those of a container, by the names that a Compose file has for them."""
@@ -59,7 +60,7 @@ def step_from(
     )
 
 
-def _kind(actions: set[str], replicas: tuple[int, int], *, is_new: bool, is_changed: bool) -> Kind | None:
+def _kind(actions: set[str], replicas: tuple[int, int], *, is_new: bool, is_changed: bool) -> StepKind | None:
     before, after = replicas
     if is_changed or "update" in actions:
         return "changed"
@@ -71,7 +72,7 @@ def _kind(actions: set[str], replicas: tuple[int, int], *, is_new: bool, is_chan
         return None if after else "removed"  # the container that a new one has replaced
     if "restart" in actions or {"stop", "start"} <= actions:
         return "restarted"
-    kinds: dict[str, Kind] = {
+    kinds: dict[str, StepKind] = {
         "start": "started", "stop": "stopped", "unpause": "resumed", "pause": "paused", "reload": "reloaded"
     }  # fmt: skip
     return next((kind for action, kind in kinds.items() if action in actions), None)

@@ -26,7 +26,7 @@ from chaos.playbook.model import Expect
 from chaos.playbook.probes import Hypothesis
 from chaos.systems.journeys import read_journeys
 from chaos.systems.resolve import ResolvedTargets
-from reports.rundir import Verdict
+from reports.rundir import Event, Verdict
 from reports.rundir.clock import boot_s
 
 WELL_FOR_S = 6.0
@@ -63,7 +63,7 @@ class ScriptedPlayer:
         self._seen: set[str] = set()
         self._is_over = False
 
-    def hear(self, event: dict[str, Any]) -> None:
+    def hear(self, event: Event) -> None:
         if event["event"] in ("fault", "incident"):
             self._seen.add(event["state"])
         self._is_over |= event["event"] == "phase" and event["phase"] in ("steady-after", "rollback")

@@ -24,7 +24,7 @@ from chaos.machines.docker import commands, engine
 from chaos.machines.docker.health import command_of
 from chaos.machines.docker.replicas import ONE_OFF
 from chaos.machines.docker.sharing import PROJECT, SERVICE
-from reports.judges.drill.player_steps import EVENT, PlayerStep
+from reports.judges.drill.player_steps import PlayerStep
 from reports.rundir.events import Emit
 
 QUIET_S = 2.0
@@ -33,7 +33,7 @@ ACTIONS = ("start", "stop", "restart", "destroy", "pause", "unpause", "update")
 RELOADING = (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH)
 STEPS_MAX = 2000
 
-Event = dict[str, Any]
+Json = dict[str, Any]
 
 
 @contextmanager
@@ -112,9 +112,9 @@ class CopyWitness:
     def _record(self, step: PlayerStep | None) -> None:
         if step is not None and not self._is_closed and self._count < STEPS_MAX:
             self._count += 1
-            self._emit(EVENT, **msgspec.to_builtins(step))
+            self._emit("step", **msgspec.to_builtins(step))
 
-    def follow(self, events: Iterable[Event]) -> None:
+    def follow(self, events: Iterable[Json]) -> None:
         for event in events:
             wall, actor = event["timeNano"] / 1e9, event["Actor"]
             if event["Type"] == "volume" and event["Action"] == "destroy":
@@ -130,7 +130,7 @@ class CopyWitness:
                 service = storage.places_of(re.sub(r"\.\d+$", "", volume))[0].partition(":")[0]
                 self._record(PlayerStep(kind="volume-removed", service=service, began_wall=wall, ended_wall=wall))
 
-    def _take(self, action: str, actor: Event, wall: float) -> None:
+    def _take(self, action: str, actor: Json, wall: float) -> None:
         container, labels = actor["ID"], actor["Attributes"]
         service = labels.get(SERVICE, "")
         if action == "exec_start":
@@ -184,7 +184,7 @@ class CopyWitness:
             self._record(PlayerStep(kind="command", service=service, began_wall=wall, ended_wall=wall, command=command))
 
 
-def _stops(inspected: Event, sent: signal.Signals) -> bool:
+def _stops(inspected: Json, sent: signal.Signals) -> bool:
     """Whether a signal is the one with which Docker stops a container, as SIGWINCH is for Apache."""
     return str(inspected["Config"].get("StopSignal")).upper() in (sent.name, sent.name[3:], str(sent.value))
 

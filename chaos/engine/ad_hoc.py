@@ -33,7 +33,7 @@ class AdHocFault(NamedTuple):
         return {"id": self.id, "targets": targets, "state": self.effect.state, "detail": self.effect.detail}
 
 
-def unrecorded(event: str, **fields: object) -> None:
+def unrecorded(event: str, /, **fields: object) -> None:
     """Discards an event: ad hoc faults have no timeline."""
 
 

@@ -20,8 +20,9 @@ from blackstart.nodes import ALL, NOTHING, Disturbance, Hurt
 from chaos.faults.damage import fingerprint, read_range
 from reports.rundir import append_damage, read_ledger
 from reports.rundir.clock import boot_s
-from reports.rundir.events import Emit
+from reports.rundir.events import Emit, as_emit
 from reports.rundir.ledger import DamageEntry
+from reports.rundir.vocabulary.game_days import CorruptionState
 
 ReadBack = Callable[[DamageEntry], bytes | None]
 """Reads an entry's current bytes; None if the file is gone. Raises if the node is unreachable."""
@@ -135,11 +136,13 @@ class CorruptionLedger:
         """Whether damage to archived objects is still undetected: agents compare a segment only when it is new."""
         return any(entry.place == "archive" and entry.found_s is None for entry in self.open())
 
-    def telling(self) -> Callable[..., None]:
+    def telling(self) -> Emit:
         """An event callback for the controller's scrub that feeds both the timeline and the ledger."""
+        write: Callable[..., object] = self._emit
 
+        @as_emit
         def tell(event: str, **fields: Any) -> None:
-            self._emit(event, **fields)
+            write(event, **fields)
             self.take({"boot": self._now(), **fields, "event": event})
 
         return tell
@@ -167,7 +170,7 @@ class CorruptionLedger:
         append_damage(self.path, entry)
         self._entries[entry.id] = entry
 
-    def _tell(self, entry: DamageEntry, state: str, detail: str) -> None:
+    def _tell(self, entry: DamageEntry, state: CorruptionState, detail: str) -> None:
         self._emit("corruption", id=entry.id, node=entry.node, file=entry.file, state=state, detail=detail)
 
     def _close_faults(self) -> None:

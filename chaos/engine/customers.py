@@ -17,6 +17,7 @@ from canaries.model.counts import Counts, Labels, SourceReading, Span, result_of
 from reports.judges.customers import SOURCE, lack_of_requests
 from reports.rundir import locust
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.alarms import CanariesEnd, CustomersSeen
 
 if TYPE_CHECKING:
     from chaos.engine.system import Line
@@ -81,9 +82,9 @@ class Customers:
         """Whether one of the load's alarms would be on if its requests failed."""
         return not self._problem and not lack_of_requests(alarm, self._windows, needed=1)
 
-    def described(self) -> dict[str, object]:
+    def described(self) -> CanariesEnd:
         """What the alarms have seen, for the event at the canaries' end."""
-        seen = {"until_boot": round(self._until_s, 3), "windows": dict(sorted(self._windows.items()))}
+        seen = CustomersSeen(until_boot=round(self._until_s, 3), windows=dict(sorted(self._windows.items())))
         return {"customers": seen} if self.has_load else {}
 
     def _is_complete(self, end_s: float, now_s: float) -> bool:

@@ -43,9 +43,11 @@ from chaos.planning.prepare import Prepared, alerts_of
 from chaos.playbook.model import AlarmPromise
 from reports.conclude import conclude
 from reports.judges.checkers.alarms.recorded import READ_S
-from reports.rundir import CheckResult, RunDir, Verdict, played
+from reports.rundir import CheckResult, Event, RunDir, Verdict, played
+from reports.rundir.events import as_emit, unchecked
 from reports.rundir.history import Acknowledgements, file_sizes, write_operations
 from reports.rundir.summary import summary_fields
+from reports.rundir.vocabulary.game_days import Phase, RunEvent
 
 QUIESCE_S = 90.0
 DOWN_S = 30.0
@@ -58,7 +60,7 @@ ALERT_SLACK_S = 1.0
 SHORT_WINDOW_S = 10.0
 LISTENER_ERRORS_MAX = 10
 
-Listener = Callable[[dict[str, Any]], None]
+Listener = Callable[[Event], None]
 
 
 class GameDay:
@@ -117,11 +119,12 @@ class GameDay:
         self.run, self.log = self.clock.begin(created)
         self.ledger = CorruptionLedger(self.run.ledger, self.run.start_boot_s, self.emit, self._boot_s)
         self.system.records = RunRecords(self.run, self.emit, self.ledger)
-        cluster = self.system.about.cluster
-        secrecy = {"hidden": True} if self.playbook.is_hidden else {}
-        self.emit(
-            "run", state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=cluster, **secrecy
+        begin = RunEvent(
+            state="begin", playbook=self.prepared.name, seed=self.prepared.seed, cluster=self.system.about.cluster
         )
+        if self.playbook.is_hidden:
+            begin["hidden"] = True
+        self.emit("run", **begin)
         unsteady = False
         try:
             with aborts(self.stop, self.run.path, self._locked_out), thread_crashes(self.stop):
@@ -140,8 +143,8 @@ class GameDay:
             self.stop.request("error", str(error) if known else f"{type(error).__name__}: {error}")
         if not self.prepared.unworkable:
             self._backward()
-        ending = {"ended": self.stop.ended, "reason": self.stop.reason, "unsteady": unsteady}
-        self.emit("run", state="end", **ending, history_bytes=file_sizes(self.run.history))
+        ended, reason, sizes = self.stop.ended, self.stop.reason, file_sizes(self.run.history)
+        self.emit("run", state="end", ended=ended, reason=reason, unsteady=unsteady, history_bytes=sizes)
         try:
             return self._conclude()
         except OSError as error:
@@ -162,7 +165,11 @@ class GameDay:
 
     def _backward(self) -> None:
         """Run the closing phases, each even if the previous one failed."""
-        steps = {"rollback": self._roll_back, "quiesce": self._quiesce, "verify": self._verify}
+        steps: dict[Phase, Callable[[], None]] = {
+            "rollback": self._roll_back,
+            "quiesce": self._quiesce,
+            "verify": self._verify,
+        }
         steps["tear-down"] = self.system.tear_down
         if isinstance(self.system, OnHost):
             steps["leftovers"] = self.system.look_after
@@ -181,7 +188,7 @@ class GameDay:
     def _worth_verifying(self) -> bool:
         return self.parts is not None and self.parts.load.started and not self.stop.hurry.is_set()
 
-    def _phase(self, name: str, work: Callable[[], None]) -> None:
+    def _phase(self, name: Phase, work: Callable[[], None]) -> None:
         """Run a phase and log its begin and end, even if it fails."""
         self.emit("phase", phase=name, state="begin")
         try:
@@ -189,6 +196,7 @@ class GameDay:
         finally:
             self.emit("phase", phase=name, state="end")
 
+    @as_emit
     def emit(self, event: str, **fields: Any) -> None:
         """Write an event to the timeline and pass it to the listener. A write error requests a stop instead of raising,
         because rollback and tear-down must continue."""
@@ -197,7 +205,7 @@ class GameDay:
         try:
             line = self.log.append(event, **fields)
         except OSError as error:
-            line = {"t": self.clock.now(), "event": event, **fields}
+            line = unchecked({"t": self.clock.now(), "event": event, **fields})
             self._unwritable(error)
         try:
             self.listener(line)

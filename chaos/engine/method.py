@@ -36,6 +36,7 @@ from chaos.playbook.moments import Moment
 from chaos.playbook.rehearsals import ON_A_COPY
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.game_days import FaultEvent, FaultState
 
 BUDGET_POLL_S = 0.4
 ALARM_POLL_S = 0.25
@@ -512,13 +513,15 @@ class Method:
             self.stop.request("aborted", f"a person answered '{answer.strip()}' to: {prompt}")
 
     def _event(
-        self, action: Planned, state: str, detail: str = "", no_path: Sequence[str] = (), hits: int | None = None
+        self, action: Planned, state: FaultState, detail: str = "", no_path: Sequence[str] = (), hits: int | None = None
     ) -> None:
-        more: dict[str, Any] = {"no_path": list(no_path)} if no_path else {}
-        if hits is not None:
-            more["hits"] = hits
         named = list(action.targets)
-        self.emit("fault", name=action.name, fault_kind=action.kind, targets=named, state=state, detail=detail, **more)
+        event = FaultEvent(name=action.name, fault_kind=action.kind, targets=named, state=state, detail=detail)
+        if no_path:
+            event["no_path"] = list(no_path)
+        if hits is not None:
+            event["hits"] = hits
+        self.emit("fault", **event)
 
 
 def _id(action: Planned) -> str:

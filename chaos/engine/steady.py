@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Literal
 
 from blackstart._shared.phrases import shortened
 from chaos.engine.load_window import LoadWindow
@@ -15,6 +14,7 @@ from chaos.playbook.model import Playbook
 from chaos.playbook.probes import Query, SteadyStateProbe, StopCondition, Tolerance, holds
 from reports.judges.customers import is_of_customers
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.game_days import ProbeEvent, When
 
 WINDOW_S = 4.0
 SLACK_S = 1.0
@@ -23,7 +23,6 @@ LOOK_BACK_S = 30.0
 """How far before the window to look for unanswered requests."""
 NO_DATA_S = 10.0
 """A stop condition that has had no data for so long, and for its own ``for``, aborts the run."""
-When = Literal["before", "during", "after"]
 
 
 class Monitor:
@@ -92,10 +91,11 @@ class Monitor:
         # When polling, log only the first reading and changes.
         if not quiet or self._recorded.get((id(probe), when)) != (ok, no_data):
             self._recorded[id(probe), when] = ok, no_data
-            self.emit(
-                "probe", name=probe.name, query=probe.asks(), value=value, ok=ok, mode=probe.mode, when=when,
-                tolerance=probe.wants(), **({"no_data": True} if no_data else {}),
-            )  # fmt: skip
+            event = ProbeEvent(name=probe.name, query=probe.asks(), value=value, ok=ok, mode=probe.mode, when=when)
+            event["tolerance"] = probe.wants()
+            if no_data:
+                event["no_data"] = True
+            self.emit("probe", **event)
         shown = "without data" if value is None else value
         return "" if ok else f"{probe.name}: {probe.asks()} is {shown}, not {probe.wants()}"
 

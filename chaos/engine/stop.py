@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, TypeVar
 
 from blackstart._shared import timekeeping
 from blackstart._shared.background import in_background
 from reports.rundir.playing import abortable
+from reports.rundir.vocabulary.game_days import Ended
 
-Ended = Literal["completed", "aborted", "interrupted", "error"]
 LOOK_S = 0.2
 T = TypeVar("T")
 

@@ -21,6 +21,7 @@ from chaos.engine.drill.options import DrillOptions
 from chaos.engine.host_sampler import Unmarked, host_sampled
 from reports.judges.alerts.selector import is_of_canaries
 from reports.judges.customers import is_of_customers
+from reports.rundir import Event
 from reports.rundir.events import Emit
 from reports.rundir.probes import Probe
 
@@ -76,7 +77,7 @@ def is_refusal(answer: str) -> bool:
 class RunLog(Protocol):
     """The interface for appending events to a run's timeline."""
 
-    def append(self, event: str, **fields: Any) -> dict[str, Any]:
+    def append(self, event: str, **fields: Any) -> Event:
         """Append an event to the timeline with the current time, and return the written record."""
         ...
 

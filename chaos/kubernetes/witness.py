@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, Unpack
 
 from blackstart._shared.background import in_background
 from blackstart._shared.phrases import named, printable, truncated
@@ -16,8 +16,8 @@ from chaos.kubernetes.deaths import Death
 from chaos.kubernetes.pod_secrets import WITHHELD
 from chaos.kubernetes.pods import Pod, selects
 from chaos.kubernetes.site import Site
-from reports.judges.healing import EVENT, WATCH
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.game_days import PodDetails, PodState
 
 LOOK_S = 0.1
 LINES = 10
@@ -53,14 +53,14 @@ class PodWitness:
     @contextmanager
     def watching(self) -> Iterator[None]:
         unseen = "" if deaths.may_see_probes(self._site) else deaths.UNSEEN
-        self._emit(WATCH, state="begin", unseen=unseen)
+        self._emit("pods", state="begin", unseen=unseen)
         if unseen:
             self._emit("note", text=unseen)
         if not all(map(self._site.secrets.are_known, self._pods.values())):
             self._emit("note", text=WITHHELD)
         with in_background(self._follow, "pods"):
             yield
-        self._emit(WATCH, state="end")
+        self._emit("pods", state="end")
 
     def _follow(self, closing: threading.Event) -> None:
         while not closing.wait(LOOK_S):
@@ -143,8 +143,10 @@ class PodWitness:
         else:
             self._say(node, pod, "unready", f"has left {services}" if names else "is not ready", cluster_time)
 
-    def _say(self, node: str, pod: Pod, state: str, text: str, cluster_time: str, **more: Any) -> None:
-        self._emit(EVENT, node=node, pod=pod.name, state=state, text=text, cluster_time=cluster_time, **more)
+    def _say(
+        self, node: str, pod: Pod, state: PodState, text: str, cluster_time: str, **more: Unpack[PodDetails]
+    ) -> None:
+        self._emit("pod", node=node, pod=pod.name, state=state, text=text, cluster_time=cluster_time, **more)
 
 
 def is_looping(pod: Pod, container: str) -> bool:

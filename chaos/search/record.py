@@ -16,6 +16,8 @@ from chaos.search.player import Play
 from chaos.search.result import Coverage, Result, struck
 from chaos.search.schedules import Strike, schedule_of, variant_of
 from reports.rundir import Event, read_events
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.game_days import NoteEvent
 
 RECORD = "search.json"
 SCHEMA = 1
@@ -33,7 +35,7 @@ def coverage_of(play: Play) -> Coverage:
         acknowledged_writes=load.acknowledged_writes,
         answered_reads=max(0, load.operations - load.failed - load.unknown - load.acknowledged_writes),
     )
-    moments_s = {event["moment_of"]: event["t"] for event in events if "moment_of" in event}
+    moments_s = {event["moment_of"]: event["t"] for event in events_of(NoteEvent, events) if "moment_of" in event}
     faults = {fault.name: fault for fault in play.verdict.faults}
     for action, targets in schedule_of(play.prepared.playbook):
         what, fault = aim_in_words(Strike(action, targets), play.prepared.plan.nodes), faults.get(action.name)

@@ -24,6 +24,8 @@ from chaos.search.schedules import Playbooks, Schedule, schedule_of
 from chaos.search.strengthening import Limits
 from chaos.search.trials import Failure, Trial, Trials
 from reports.rundir import RunDir, Verdict, read_events
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.game_days import PhaseEvent
 
 SMALLEST, FIRST = "smallest.yaml", "first.yaml"
 
@@ -162,7 +164,9 @@ def _failure_in(playbook: str, run: str) -> Failure:
 def _exposed_s(play: Play) -> float:
     """For how long its faults, and the recovery from them, have lengthened a play."""
     events, _ = read_events(play.run.events)
-    times_s = [event["t"] for event in events if event.get("phase") in ("method", "steady-after")]
+    times_s = [
+        event["t"] for event in events_of(PhaseEvent, events) if event.get("phase") in ("method", "steady-after")
+    ]
     if not times_s:
         return 0.0
     return max(0.0, float(times_s[-1] - times_s[0]) - play.prepared.plan.after_s)

@@ -16,6 +16,7 @@ from chaos.planning.plan import RunPlan
 from reports.judges.words.rehearsals import SURGE
 from reports.rundir.clock import boot_s
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.game_days import FaultState
 
 SENT_SHARE_MIN = 0.6
 """Of the extra requests. Their number varies, and the first and last second are counted only in part."""
@@ -61,7 +62,7 @@ class Surges:
         yield STATISTICS_S
         self._event(action, *self._effect(action, start_s, end_s))
 
-    def _effect(self, action: Planned, start_s: float, end_s: float) -> tuple[str, str]:
+    def _effect(self, action: Planned, start_s: float, end_s: float) -> tuple[FaultState, str]:
         lines = [line for line in self._lines() if start_s - 1 < line["boot"] < end_s]
         seconds = len({math.floor(line["boot"]) for line in lines})
         sent, skipped = (sum(line[field] for line in lines) for field in ("sent", "skipped"))
@@ -72,7 +73,7 @@ class Surges:
             return "not-confirmed", f"the load sent only {sent:,} requests meanwhile: raise load.users"
         return "confirmed", f"the load sent {sent:,} requests in {seconds} s"
 
-    def _event(self, action: Planned, state: str, detail: str = "") -> None:
+    def _event(self, action: Planned, state: FaultState, detail: str = "") -> None:
         self._emit(
             "fault", name=action.name, fault_kind=SURGE, targets=list(action.targets), state=state, detail=detail
         )

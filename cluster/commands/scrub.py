@@ -61,7 +61,7 @@ def scrub(
         working(f"scrubbing cluster {it.id}") as line,
     ):
 
-        def tell(event: str, **fields: Any) -> None:
+        def tell(event: str, /, **fields: Any) -> None:
             told.append({"event": event} | fields)
             line.say(f"{event}: " + ", ".join(f"{k} {v}" for k, v in fields.items() if v not in (None, "")))
 

@@ -7,6 +7,7 @@ The check ``explored`` covers the additional properties (invariants, progress, r
 from __future__ import annotations
 
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -29,7 +30,8 @@ from cluster.gameday.simulated.system import SHARED
 from cluster.sim.properties import PROPERTIES as INVARIANTS
 from reports.conclude import publish
 from reports.judges.judge import gather, judge
-from reports.rundir import CheckResult, HistoryWriter, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir, Verdict
+from reports.rundir import CheckResult, Event, HistoryWriter, LoadPlan, NodeInfo, Plan, PlannedFault, RunDir, Verdict
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 CHECKS: Final = ("durability", "linearizability", "eventual_reads")
 """Checks for every scenario; features add their own."""
@@ -140,12 +142,12 @@ def _record(run: RunDir, cluster: ExploredCluster, faults: ExploredFaults) -> No
                     )  # fmt: skip
     with run.events.open("xb") as file:
         for t, fields in sorted(_timeline(cluster, faults), key=lambda entry: entry[0]):
-            file.write(_encode({"t": round(t, 6), "boot": round(START_BOOT_S + t, 6)} | fields) + b"\n")
+            file.write(_encode({"t": round(t, 6), "boot": round(START_BOOT_S + t, 6), **fields}) + b"\n")
 
 
-def _timeline(cluster: ExploredCluster, faults: ExploredFaults) -> list[tuple[float, dict[str, Any]]]:
+def _timeline(cluster: ExploredCluster, faults: ExploredFaults) -> list[tuple[float, Event]]:
     began, end = faults.began_s, cluster.sim.now
-    found: list[tuple[float, dict[str, Any]]] = [
+    found: list[tuple[float, Event]] = [
         (0.0, {"event": "run", "state": "begin", "seed": cluster.scenario.seed}),
         (began, {"event": "phase", "phase": "method", "state": "begin"}),
         (end, {"event": "phase", "phase": "method", "state": "end"}),
@@ -153,14 +155,13 @@ def _timeline(cluster: ExploredCluster, faults: ExploredFaults) -> list[tuple[fl
     ]
     done = {number: (at, until, targets) for number, at, until, targets in faults.done}
     for number, (title, kind, targets, at, _, _) in enumerate(_faults(cluster.scenario), 1):
-        told = {"event": "fault", "name": title, "fault_kind": kind, "targets": targets}
+        told = partial(FaultEvent, event="fault", name=title, fault_kind=kind)
         if number not in done:
             late = began + at > end
             detail = "the run ended before it" if late else "it was impossible when due, or its probe was not hit"
-            found.append((min(began + at, end), told | {"state": "skipped", "detail": detail}))
+            found.append((min(began + at, end), told(targets=targets, state="skipped", detail=detail)))
             continue
         since, until, met = done[number]
-        told = told | {"targets": met}
-        found += [(since, told | {"state": "injected"}), (since, told | {"state": "confirmed"})]
-        found.append((min(until, end), told | {"state": "healed"}))
+        found += [(since, told(targets=met, state="injected")), (since, told(targets=met, state="confirmed"))]
+        found.append((min(until, end), told(targets=met, state="healed")))
     return found

@@ -23,6 +23,7 @@ from cluster.gameday.lost_replicas import LostReplicas
 from cluster.gameday.services import SERVICES_S, Services, Status
 from cluster.gameday.view import EMPTY, SYSTEM, ClusterView
 from reports.rundir.events import Emit
+from reports.rundir.vocabulary.database import Placement
 
 if TYPE_CHECKING:
     from cluster.runtime.base import Cluster, DeployedNode
@@ -45,8 +46,6 @@ BEHIND = "is behind"
 WATCHED = ("storage", "autoadmin")
 VOTERS = 3
 
-Event = dict[str, Any]
-
 
 class NodeCalls(Protocol):
     """The interface for calling a method on one node, over its control protocol or in the simulator."""
@@ -64,7 +63,7 @@ class Memory:
         self.committed: dict[str, int] = {}
         self.silent: set[str] = set()
         """Groups that no node reported in the last round; only for membership tests."""
-        self.placed: dict[str, Event] = {}
+        self.placed: dict[str, Placement] = {}
         """The table, number and key range of each group."""
         self.children: dict[str, list[str]] = {}
         """By group that was split."""

@@ -33,6 +33,8 @@ from cluster.supervisor import shift
 from loadgen.dynamodb.table import Admin, TableFailed, ensure_table
 from loadgen.fleet import Credentials
 from reports.rundir import UNSEEN, NodeInfo, Plan, Probe
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.game_days import FaultEvent, FaultState
 
 POLL_S = 1.0
 TABLE_LIMIT_S = 60.0
@@ -52,12 +54,12 @@ class ClusterObserver:
         """Active faults, by their name in the run."""
         self._named: set[str] = set()
         self._looked = False
-        for event in canary_run.remembered("fault"):
+        for event in events_of(FaultEvent, canary_run.remembered("fault")):
             self._named.add(event["name"])
             self._faults.pop(event["name"], None)
             if event["state"] != "healed":
                 self._faults[event["name"]] = ObservedFault(
-                    event["fault_kind"], event["targets"], event.get("entry", "")
+                    event["fault_kind"], list(event["targets"]), event.get("entry", "")
                 )
         self._there = active_faults(cluster, lambda: self._watcher.view if self._watcher else EMPTY)
         self._watcher: Watcher | None = None
@@ -138,9 +140,16 @@ class ClusterObserver:
         for name in added:
             watcher.include(cluster.nodes[name])
 
-    def _tell(self, name: str, fault: ObservedFault, state: str, detail: str = "") -> None:
-        more = {"state": state, "detail": detail, "entry": fault.entry}
-        self._emit("fault", name=name, fault_kind=fault.kind, targets=fault.targets, **more)
+    def _tell(self, name: str, fault: ObservedFault, state: FaultState, detail: str = "") -> None:
+        self._emit(
+            "fault",
+            name=name,
+            fault_kind=fault.kind,
+            targets=fault.targets,
+            state=state,
+            detail=detail,
+            entry=fault.entry,
+        )
 
     def close(self) -> None:
         self._there.close()

@@ -7,12 +7,13 @@ check has passed.
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from blackstart._shared.phrases import shortened
 from canaries.alarms.findings import Finding, Found, finding_rule
 from cluster.gameday.services import Status
 from cluster.monitoring.ailments import Lasting
+from reports.rundir.vocabulary.database import VerifiedCheck
 
 DIFFERS: Final = "scrub-difference"
 UNREPAIRED: Final = "scrub-repair-failed"
@@ -116,15 +117,21 @@ class ScrubWatch:
         damaged = (node for node, it in answers.items() if any(replica.get("damaged") for replica in it["replicas"]))
         self._damaged.take([*damaged, *(self._damaged.since_s.keys() - answers.keys())], now_s)
 
-    def rows(self) -> list[dict[str, Any]]:
+    def rows(self) -> list[VerifiedCheck]:
         """For each check, how its partitions stand."""
         rows = []
         for name in dict.fromkeys(check.name for check in self._checks):
             own = [check for check in self._checks if check.name == name]
             ages_s = [check.age_s for check in own if check.age_s is not None]
-            counts = {"partitions": len(own), "passed": len(ages_s), "overdue": sum(one.is_overdue for one in own)}
-            differing = sum(key[1] == name for key in self._differences)
-            rows.append({"check": name, **counts, "differing": differing, "oldest_s": max(ages_s, default=None)})
+            row = VerifiedCheck(
+                check=name,
+                partitions=len(own),
+                passed=len(ages_s),
+                overdue=sum(one.is_overdue for one in own),
+                differing=sum(key[1] == name for key in self._differences),
+                oldest_s=max(ages_s, default=None),
+            )
+            rows.append(row)
         return rows
 
 

@@ -22,6 +22,8 @@ from reports.rundir import (
     FaultRecord,
     Probe,
 )
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.alarms import AlarmEvent, BoardSettings, CanariesEvent, WindowEvent
 
 REGIONAL = "cfa-availability"
 ZONAL = "cfa-zone-"
@@ -75,9 +77,7 @@ def alarm_records(events: Iterable[Event]) -> list[AlarmRecord]:
     """Every firing of every alarm, in order, each with its clearing if that came."""
     records: list[AlarmRecord] = []
     on: dict[str, int] = {}
-    for event in events:
-        if event.get("event") != "alarm":
-            continue
+    for event in events_of(AlarmEvent, events):
         name, state, t = str(event.get("name")), event.get("state"), float(event["t"])
         az = event.get("az")
         if state == "fired" and name not in on:
@@ -140,8 +140,8 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
     """Explain why an alarm was unable to fire for some or all of the run, such as missing probes; else empty."""
     if is_of_customers(name):
         return _blind_to_customers(name, alarms, events)
-    begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), None)
-    regions = {OF_REGION + region: zones for region, zones in (begin or {}).get("regions", {}).items()}
+    begin = next((e for e in events_of(CanariesEvent, events) if e.get("state") == "begin"), None)
+    regions = {OF_REGION + region: zones for region, zones in (begin.get("regions", {}) if begin else {}).items()}
     if name != REGIONAL and name not in regions and not name.startswith(ZONAL):
         return "there is no such alarm"
     zones = regions.get(name, [name.removeprefix(ZONAL)])
@@ -149,7 +149,7 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
         return "no canary probed what this alarm watches"
     if failure := next((alarm for alarm in alarms if alarm.name in WATCHDOGS), None):
         return f"{failure.name} fired at {failure.fired_s:.1f} s, so this alarm may have missed something"
-    windows = [event for event in events if event.get("event") == "window"]
+    windows = events_of(WindowEvent, events)
     if events and begin is None:
         return "the alarms were never started"
     # Without a watchdog, the run is older, and the absence of window records proves nothing.
@@ -165,7 +165,7 @@ def _blind(name: str, probes: Sequence[Probe], alarms: Sequence[AlarmRecord], ev
 
 def _blind_to_customers(name: str, alarms: Sequence[AlarmRecord], events: Sequence[Event]) -> str:
     """The same for an alarm on the load's requests."""
-    of_canaries = [event for event in events if event.get("event") == "canaries"]
+    of_canaries = events_of(CanariesEvent, events)
     if not any(source["has_alarms"] for event in of_canaries for source in event.get("sources", ())):
         return "the load's alarms were never started"
     if failure := next((alarm for alarm in alarms if alarm.name == SILENT), None):
@@ -176,7 +176,7 @@ def _blind_to_customers(name: str, alarms: Sequence[AlarmRecord], events: Sequen
     return lack_of_requests(name, seen["windows"], WINDOWS_NEEDED)
 
 
-def _share(name: str, window: Event) -> float | None:
+def _share(name: str, window: WindowEvent) -> float | None:
     """The availability that an alarm watches, from a ``window`` event."""
     shares: dict[str, float | None] = {REGIONAL: window.get("region")}
     shares |= {ZONAL + zone: share for zone, share in window["zones"].items()}
@@ -188,8 +188,10 @@ def _bad_windows(name: str, events: Sequence[Event]) -> Iterator[Period]:
     """Yield the periods in which the availability that an alarm watches was below its threshold."""
     if is_of_customers(name):  # its windows are not on record, so a busy host excuses nothing
         return
-    begin = next((e for e in events if e.get("event") == "canaries" and e.get("state") == "begin"), {})
-    for window in (event for event in events if event.get("event") == "window"):
+    begin: BoardSettings = next(
+        (e for e in events_of(CanariesEvent, events) if e.get("state") == "begin"), BoardSettings()
+    )
+    for window in events_of(WindowEvent, events):
         if (share := _share(name, window)) is not None and share < begin.get("threshold", 0):
             end_s = window["t"] - window["boot"] + window["end_boot"]
             yield end_s - begin["window_s"], end_s

@@ -14,7 +14,9 @@ from reports.judges.lost_writes import COUNTING, write_total
 from reports.judges.metrics import ANSWERS_ONLY
 from reports.judges.pressure import HostPressure, Period
 from reports.rundir import CheckResult, Event, Expectation, FaultRecord, LoadSummary, Plan, Recovery
+from reports.rundir.events import events_of, is_a
 from reports.rundir.verdict import Outage, Result
+from reports.rundir.vocabulary.game_days import FaultEvent, NoteEvent, PhaseEvent, ProbeEvent
 
 GRADED_ELSEWHERE = ("alarms", "quiet", "throttled", "response", "healing")
 DATA_LOST = "data.lost"
@@ -64,7 +66,7 @@ def _failover(measured: Measurements) -> Expectation:
     """Grade that another node came to lead during each fault that waited for it."""
     expected = "a new leader during the fault"
     faults = {fault.name: fault for fault in measured.faults if fault.effect == "confirmed"}
-    ends = [event for event in measured.events if event.get("failover_of") in faults]
+    ends = [event for event in events_of(NoteEvent, measured.events) if event.get("failover_of") in faults]
     if not ends:
         return _unknown(FAILOVER, expected, "no confirmed fault has waited for a new leader")
     missed = next((event for event in ends if not event["ok"]), None)
@@ -223,9 +225,9 @@ PARTS = {"edge": ("before", "after"), "continuous": ("before", "during", "after"
 
 def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
     """Grade each steady-state probe in each phase of the run. Older runs did not record which probes they had."""
-    readings: dict[tuple[str, ...], list[Event]] = {}
+    readings: dict[tuple[str, ...], list[ProbeEvent]] = {}
     for event in measured.events:
-        if event.get("event") == "probe":
+        if is_a(event, ProbeEvent):
             # Probes of the load may share a name.
             probe = tuple(str(event.get(key, "")) for key in ("name", "when", "query", "tolerance", "mode"))
             readings.setdefault(probe, []).append(event)
@@ -238,11 +240,15 @@ def _steady_state(plan: Plan, measured: Measurements) -> Iterator[Expectation]:
                 yield _unknown(f"{STEADY_STATE}{name} ({when})", "a reading", why)
 
 
-def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expectation:
+def _probe(name: str, events: Sequence[ProbeEvent], measured: Measurements) -> Expectation:
     """Grade a steady-state probe by its last reading: of each fault in mode ``during``, by all if it is continuous. A
     bad start or a reading without data proves nothing. Only changes are recorded, so each holds until the next."""
     last = events[-1]
-    ends = [e["t"] for e in measured.events if e.get("state") == "healing" and last.get("mode") == "during"]
+    ends = [
+        e["t"]
+        for e in events_of(FaultEvent, measured.events)
+        if e.get("state") == "healing" and last.get("mode") == "during"
+    ]
     at_ends = [event for event, later in pairwise(events) if any(event["t"] <= t < later["t"] for t in ends)]
     counted = events if last.get("mode") == "continuous" else [*at_ends, last]
     bad = [event for event in counted if not event.get("ok")]
@@ -263,11 +269,13 @@ def _probe(name: str, events: Sequence[Event], measured: Measurements) -> Expect
     return measured.pressure.qualify(result, periods, excusable=shown.get("query") in _QUERIES)
 
 
-def _period(reading: Event, events: Sequence[Event], measured: Measurements) -> Period:
+def _period(reading: ProbeEvent, events: Sequence[ProbeEvent], measured: Measurements) -> Period:
     """The (start, end) for which a probe reading held: until the next reading or the end of its phase."""
     begin_s = float(reading["t"])
     if reading.get("mode") not in ("continuous", "during"):
         return begin_s, begin_s
     phase = "method" if reading.get("when") == "during" else "steady-after"
-    ends = [e["t"] for e in measured.events if e.get("phase") == phase and e.get("state") == "end"]
+    ends = [
+        e["t"] for e in events_of(PhaseEvent, measured.events) if e.get("phase") == phase and e.get("state") == "end"
+    ]
     return begin_s, min((t for t in (*ends, *(event["t"] for event in events)) if t > begin_s), default=begin_s)

@@ -12,10 +12,10 @@ import msgspec
 from blackstart._shared.phrases import counted, seconds, sentence, span
 from reports.judges.metrics import is_good
 from reports.rundir import Event, Expectation, FaultRecord, Operation
+from reports.rundir.events import events_of
 from reports.rundir.verdict import Healing, PodEvent, RolloutCost
+from reports.rundir.vocabulary.game_days import PodChangeEvent, PodsEvent
 
-EVENT: Final = "pod"
-WATCH: Final = "pods"
 """The event at the beginning and the end of the time in which the pods are watched."""
 PREFIX: Final = "healing."
 ROLLOUT: Final = "rollout"
@@ -38,10 +38,10 @@ def healing_in(
     events: Sequence[Event], faults: Sequence[FaultRecord], load: Sequence[Operation], start_ns: int
 ) -> Healing | None:
     """None unless the run has watched pods."""
-    watch = [event for event in events if event.get("event") == WATCH]
+    watch = events_of(PodsEvent, events)
     if not watch:
         return None
-    own = [msgspec.convert(event | {"at_s": event["t"]}, PodEvent) for event in events if event.get("event") == EVENT]
+    own = [msgspec.convert({**event, "at_s": event["t"]}, PodEvent) for event in events_of(PodChangeEvent, events)]
     costs = [_cost(fault, load, start_ns) for fault in faults if fault.kind == ROLLOUT and fault.injected_s is not None]
     return Healing(events=own, rollouts=costs, watched_until_s=watch[-1]["t"], unseen=watch[0].get("unseen", ""))
 

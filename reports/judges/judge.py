@@ -54,10 +54,12 @@ from reports.rundir import (
     read_probes,
 )
 from reports.rundir.entries import Entry, read_entries
+from reports.rundir.events import events_of, is_a
 from reports.rundir.history import JOURNEYS, truncations
 from reports.rundir.host import HostSample, read_host_samples
 from reports.rundir.locust import LocustResults
 from reports.rundir.verdict import Outage
+from reports.rundir.vocabulary.game_days import Phase, PhaseEvent, RunEvent
 
 WATCHING = ("canaries", "alarms")
 """Checks that are about the whole length of a run, not its end: one that was cut short may have too little for them."""
@@ -109,7 +111,9 @@ def gather(run: RunDir) -> Evidence:
     if missing > 0 and not history.problems:
         what = f"it lacks the request or the answer of {missing} of the {sent} operations in the load's statistics"
         history.problems = [Problem("history", 0, what)]
-    sizes = {name: size for event in events for name, size in event.get("history_bytes", {}).items()}
+    sizes = {
+        name: size for event in events_of(RunEvent, events) for name, size in event.get("history_bytes", {}).items()
+    }
     history.problems = history.problems or truncations(run.history, sizes)
     probes, unreadable = read_probes(run.canaries)
     return Evidence(
@@ -279,7 +283,7 @@ def _required(evidence: Evidence) -> list[str]:
 
 def _gaps(evidence: Evidence, draft: Verdict, reason: str) -> Iterator[Claim]:
     """The untested claims about the run as a whole."""
-    if any(event.get("event") == "run" and event.get("unsteady") for event in evidence.events):
+    if any(is_a(event, RunEvent) and event.get("unsteady") for event in evidence.events):
         yield Claim("steady-state", "untested", reason)
     yield from _unwatched_alerts(evidence.events)
     # A line of the timeline that is lost may be the one that says what failed.
@@ -315,7 +319,7 @@ def _ledger(run: RunDir) -> list[DamageEntry]:
 
 def ending(events: Sequence[Event], ended: str | None, reason: str | None) -> tuple[str, str]:
     """How a run ended, and why. What the caller does not know is taken from the timeline."""
-    last = next((e for e in reversed(events) if e.get("event") == "run" and e.get("state") == "end"), None)
+    last = next((e for e in reversed(events) if is_a(e, RunEvent) and e.get("state") == "end"), None)
     if ended is None:
         # without an end event the controller died in the middle: nothing vouches for what came after
         ended = str(last.get("ended", "completed")) if last else "error"
@@ -323,8 +327,8 @@ def ending(events: Sequence[Event], ended: str | None, reason: str | None) -> tu
     return ended, reason or (str(last.get("reason") or "") if last else "")
 
 
-def _came_to(events: Sequence[Event], phase: str) -> bool:
-    return any(e.get("event") == "phase" and e.get("phase") == phase for e in events)
+def _came_to(events: Sequence[Event], phase: Phase) -> bool:
+    return any(is_a(e, PhaseEvent) and e.get("phase") == phase for e in events)
 
 
 def _not_reached(check: CheckResult, ended: str) -> CheckResult:

@@ -29,7 +29,10 @@ from reports.rundir import (
     Recovery,
     locust,
 )
+from reports.rundir.events import events_of, is_a
 from reports.rundir.history import CHANGES, JOURNEYS
+from reports.rundir.vocabulary.database import RedundancyEvent
+from reports.rundir.vocabulary.game_days import FaultEvent, LeaderEvent, PodsEvent
 
 SLICES = 4
 """Slices of the key space in which "time without writes" is measured; a new table has this many partitions, of equal
@@ -234,8 +237,8 @@ def fault_records(events: Iterable[Event]) -> list[FaultRecord]:
     in_place_s: dict[str, float] = {}
     is_on_pods = False
     for event in events:
-        is_on_pods |= event.get("event") == "pods"
-        if event.get("event") != "fault":
+        is_on_pods |= is_a(event, PodsEvent)
+        if not is_a(event, FaultEvent):
             continue
         told, state = str(event.get("name", "?")), event.get("state")
         name = names.get(told, told)
@@ -294,7 +297,7 @@ def _recovery(fault: FaultRecord, events: Sequence[Event], gaps: Sequence[tuple[
         writes_stopped_s=writes_stopped_s,
         redundancy_s=_since(restored, injected),
         redundancy_after_heal_s=_after(restored, healed),
-        redundancy_lost=below is not None if any(e.get("event") == "redundancy" for e in events) else None,
+        redundancy_lost=below is not None if any(is_a(e, RedundancyEvent) for e in events) else None,
         whole_s=_since(whole, injected),
         whole_after_heal_s=_after(whole, healed),
     )
@@ -305,17 +308,17 @@ def _after(moment: float | None, healed: float | None) -> float | None:
 
 
 def _is_full(event: Event) -> bool:
-    return event.get("event") == "redundancy" and bool(event.get("full"))
+    return is_a(event, RedundancyEvent) and bool(event.get("full"))
 
 
 def _is_whole(event: Event) -> bool:
-    return _is_full(event) and bool(event.get("whole", True))
+    return is_a(event, RedundancyEvent) and _is_full(event) and bool(event.get("whole", True))
 
 
 def _short_of_replicas(events: Sequence[Event], injected: float, until: float) -> float | None:
     """The first time from ``injected`` to ``until`` at which a group was under-replicated, or None. That is
     ``injected`` itself if an earlier fault had already left a group so."""
-    said = [e for e in events if e.get("event") == "redundancy" and e["t"] <= until]
+    said = [e for e in events_of(RedundancyEvent, events) if e["t"] <= until]
     before = [e for e in said if e["t"] < injected]
     if before and not _is_full(before[-1]):
         return injected
@@ -323,10 +326,10 @@ def _short_of_replicas(events: Sequence[Event], injected: float, until: float) -
 
 
 def _shows_trouble(event: Event) -> bool:
-    if event.get("event") == "redundancy":
+    if is_a(event, RedundancyEvent):
         return not event.get("full")
     # A group that had no leader is new, or was in trouble before.
-    return event.get("event") == "leader" and event.get("previous") not in (None, event.get("node"))
+    return is_a(event, LeaderEvent) and event.get("previous") not in (None, event.get("node"))
 
 
 def _since(moment: float | None, origin: float) -> float | None:

@@ -7,10 +7,12 @@ from collections.abc import Iterator, Sequence
 from blackstart._shared.phrases import counted
 from reports.render.layout import Section, html
 from reports.rundir import Event
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.alarms import ServedEvent
 
 
 def section(events: Sequence[Event]) -> Iterator[Section]:
-    rows = next((event["rows"] for event in events if event.get("event") == "served"), None)
+    rows = next((event["rows"] for event in events_of(ServedEvent, events)), None)
     if not rows:
         return
     wholes = [row for row in rows if not row["part"]]

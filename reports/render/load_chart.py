@@ -6,7 +6,7 @@ They add to the general timeline, which has the faults, the throughput, the alar
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby, pairwise
+from itertools import groupby
 
 import msgspec
 from markupsafe import Markup
@@ -21,7 +21,10 @@ from reports.render.lanes import Bar, Key, Lane, Level, Shape, Timeline
 from reports.render.layout import html
 from reports.render.run import ReportedRun
 from reports.rundir import Event
+from reports.rundir.events import events_of, is_a
 from reports.rundir.host import HostSample
+from reports.rundir.vocabulary.database import RedundancyEvent
+from reports.rundir.vocabulary.game_days import LeaderEvent, PhaseEvent
 
 KEYS = {
     "series-0": "median",
@@ -106,9 +109,7 @@ def _losses(run: ReportedRun) -> list[tuple[float, int]]:
 def _phases(axis: Axis, events: Sequence[Event]) -> Iterator[Lane]:
     begins_s: dict[str, float] = {}
     bars = []
-    for event in events:
-        if event.get("event") != "phase":
-            continue
+    for event in events_of(PhaseEvent, events):
         name = str(event.get("phase"))
         if event.get("state") == "begin":
             begins_s[name] = event["t"]
@@ -180,18 +181,18 @@ def _strip(axis: Axis, shares: Sequence[tuple[float, float | None]]) -> list[Bar
 
 
 def _redundancy(axis: Axis, events: Sequence[Event]) -> Iterator[Lane]:
-    states = [event for event in events if event.get("event") == "redundancy"]
+    states = events_of(RedundancyEvent, events)
     bars = []
-    for state, following in pairwise([*states, {"t": axis.end_s}]):
+    for state, until_s in zip(states, [*(later["t"] for later in states[1:]), axis.end_s], strict=False):
         kind, tip = "replicated", KEYS["replicated"]
         if not state.get("full"):
             below, groups = state.get("below", "?"), state.get("groups", "?")
             kind, tip = "s-below", f"{below} of {groups} partitions have fewer than three replicas"
-        bar = lanes.bar(axis, kind, state["t"], following["t"])
+        bar = lanes.bar(axis, kind, state["t"], until_s)
         if bar.width:
             bars.append(bar._replace(tip=tip))
     for event in events:
-        if event.get("event") == "leader" and event.get("node") and axis.begin_s <= event["t"] <= axis.end_s:
+        if is_a(event, LeaderEvent) and event.get("node") and axis.begin_s <= event["t"] <= axis.end_s:
             bars.append(lanes.bar(axis, "election", event["t"], event["t"])._replace(tip=f"{event['node']} leads"))
     if states:
         yield Lane("Redundancy", bars=bars)

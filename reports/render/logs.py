@@ -17,7 +17,9 @@ from blackstart._shared.phrases import shortened, truncated
 from reports.judges.violations import violation_times
 from reports.render.lanes import Remark
 from reports.rundir import Event, FaultRecord, Verdict
+from reports.rundir.events import events_of
 from reports.rundir.logs import START_S, LogLine
+from reports.rundir.vocabulary.game_days import PhaseEvent
 
 BEFORE_S, AFTER_S = 0.5, 5.0
 BOOT_S = 2.0
@@ -61,7 +63,7 @@ def unusual(
 
     ``starts`` has the fingerprints of each node's first start.
     """
-    starts_s = [event["t"] for event in events if event.get("phase") == "steady-before"]
+    starts_s = [event["t"] for event in events_of(PhaseEvent, events) if event.get("phase") == "steady-before"]
     calm_since_s = min(starts_s, default=0.0)
     injected_s = [fault.injected_s for fault in faults if fault.injected_s is not None]
     # Without a fault there is no time to compare with, and what the nodes say may be why none was injected.

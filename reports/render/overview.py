@@ -21,6 +21,8 @@ from reports.render.charts import Axis, nice_ceiling
 from reports.render.lanes import Key, Lane, Remark, Timeline, packed
 from reports.render.run import ReportedRun
 from reports.rundir import CheckResult, FaultRecord
+from reports.rundir.events import is_a
+from reports.rundir.vocabulary.game_days import LeaderEvent, ProbeEvent
 
 KIND_NAMES = {"bit-rot": "Disk corruption"}
 COLUMNS_MAX = 120
@@ -196,7 +198,7 @@ class _Overview:
         unmet = [result.name for result in self._verdict.expect if result.result in ("failed", "unknown")]
         marks: defaultdict[str, list[lanes.Bar]] = defaultdict(list)
         for event in self._run.evidence.events:
-            if event.get("event") != "probe" or event.get("ok"):
+            if not is_a(event, ProbeEvent) or event.get("ok"):
                 continue
             if any(name.startswith(f"{STEADY_STATE}{event['name']} (") for name in unmet):
                 marks[event["name"]].append(lanes.mark(self._axis, "missing", event["t"], "✗"))
@@ -259,7 +261,7 @@ class _Overview:
     def _terms(self) -> dict[str, list[Term]]:
         terms: dict[str, list[Term]] = {}
         for event in self._run.evidence.events:
-            if event.get("event") == "leader":
+            if is_a(event, LeaderEvent):
                 group = self._run.evidence.system.group_name(str(event.get("group")))
                 terms.setdefault(group, []).append((event["t"], event.get("node") or ""))
         return terms

@@ -29,6 +29,8 @@ from reports.render.opening import opening
 from reports.render.picture.replay import has_nodes, replay
 from reports.render.run import ReportedRun
 from reports.rundir import Event, Verdict
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.game_days import SectionEvent
 
 EVENTS_MAX = 400
 """Rows of the event log in the page; the file beside it has all."""
@@ -112,7 +114,7 @@ def _faults(run: ReportedRun) -> Iterator[Section]:
 
 
 def _plug_in_sections(events: Sequence[Event]) -> Iterator[Section]:
-    own = [event for event in events if event.get("event") == "section" and event["lines"]]
+    own = [event for event in events_of(SectionEvent, events) if event["lines"]]
     for number, event in enumerate(own, 1):
         yield list_section(f"section-{number}", event["title"], event["title"], event["lines"])
 

@@ -22,8 +22,10 @@ from reports.judges.words.first_violation import Violation, first_violation
 from reports.render import logs
 from reports.render.charts import Axis
 from reports.rundir import CheckResult, Event, FaultRecord, RunDir, RunDirError, Verdict
+from reports.rundir.events import is_a
 from reports.rundir.logs import LogLine, read_starts
 from reports.rundir.verdict import AlertRecord
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 MARGIN_S = 2
 AXIS_MIN_S = 10
@@ -97,11 +99,12 @@ class ReportedRun:
         events, account = self.evidence.events, self.account
         if account is None or account.recovered_s is None:
             return events
-        of_fault = {"event": "fault", "name": account.fault.name}
+        name = account.fault.name
         earlier = [event for event in events if event["t"] <= account.recovered_s]
         later = [event for event in events if event["t"] > account.recovered_s]
-        healed = {**of_fault, "state": "healed", "t": account.recovered_s}
-        return [*earlier, healed, *(event for event in later if not of_fault.items() <= event.items())]
+        others = [event for event in later if not (is_a(event, FaultEvent) and event.get("name") == name)]
+        healed = FaultEvent(event="fault", name=name, state="healed", t=account.recovered_s)
+        return [*earlier, healed, *others]
 
     @cached_property
     def alerts(self) -> list[AlertRecord]:

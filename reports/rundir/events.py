@@ -1,82 +1,6 @@
 """``events.jsonl``: the one timeline of a run, a JSON object a line.
 
-Every line has ``t`` (seconds since the run began, a float), ``boot`` (boot-clock seconds), ``wall`` (Unix seconds) and
-``event``. The events readers rely on, and their further fields:
-
-========== =====================================================================================================
-run        state: begin | end; at the begin of a hidden drill, hidden: true; at the end: ended: completed | aborted |
-           interrupted | error, reason: str
-phase      phase: resolve | preflight | deploy | warm-up | steady-before | method | steady-after | rollback |
-           quiesce | verify | tear-down | leftovers | report, state: begin | end
-fault      name, fault_kind, targets: [node], state: injecting | injected | confirmed | not-confirmed | mismatch |
-           healing | healed | skipped | refused | failed, and detail: str (what the confirmation saw); at injected,
-           no_path: [az], where canaries have no path until it heals; beside canaries that are left running, entry:
-           which one of the journal it is; at the read-back that ends a network fault, hits: the application's own
-           packets or requests that it has hit, if they were counted
-corruption id, node, file, state: injected | found | repaired | gone, and detail (one line of the ledger as it changes)
-redundancy full: bool, groups: int, below: int (groups with fewer than three durable voters),
-           whole: bool (no group lacks a storage replica; absent in old runs, where it is ``full``)
-copies     group, full, whole: as in ``redundancy``, for one group; behind: bool (all it lacks is that a voter who
-           answers has not caught up yet), why: what it lacks
-partition  group, table, number, start, end: where the group's partition lies (its number in the table, and its range
-           of storage keys in hex; an empty end is that of the key space)
-split      group: it has ended, and two others hold its keys
-heat       count (of all partitions), hottest: [{group, table, start, end, reads, writes, throttled (units a second),
-           share (of the cap), doing (the control plane)}]; no fields while no control plane acts
-drained    nodes: all that are drained now
-shift      zone: the one that the region has left, or empty; text
-admission  asked, admitted: capacity units a second at all routers; alone: {router without GAC: what it admits}
-verified   checks: [{check, partitions, passed, overdue, differing, oldest_s}], of the background scrub
-leader     group, node (new leader or null), previous (node or null)
-replicas   group, voters: [node] with its storage replicas, logs: [node] with its log replicas; none once it has ended
-node       node, state: up | down | ready | ..., and detail
-load       az, second and the fields of a line of ``load/<az>.jsonl``; source, for Locust's
-probe      name, query, value, ok: bool, mode: edge | continuous | during, when: before | during | after,
-           no_data: true where there was nothing to measure
-canaries   state: begin | end; at the begin what alarms are judged by: begin_boot, window_s, grace_s, threshold, zones,
-           watchdog_alarms, outage_s; and what the canaries cannot see: warnings, never_firing, read_only; sources. At a
-           game day's end, customers: {until_boot, windows: {table: those in which the load had requests}}
-customers  failing: {source: whose requests fail, in words}, whenever that changes
-window     begin_boot, end_boot, sent, region, zones: {az: availability, or null where nothing was sent}; the same
-           as regions, if there are several
-alarm      name, state: fired | cleared, az (or null: the region), threshold, shares: [availability of the last
-           windows], window_end_boot: the end of the window that made it fire or clear; why, if no window did; source
-           and labels, if it is about customers' requests (az is then null, too). Of
-           canaries that are left running: severity, topic, endpoint, title, labels; game_day, lease and withheld if it
-           is practice; and held: true if nobody is paged for it; it is then logged again when they are
-muted      alarms: those that were paged, and whose endpoints are now silenced or in maintenance
-alerts     of the user's Prometheus and of the system's monitor, whose rules have no query. has_all: the run has no
-           canaries of its own. state: begin, with rules: [{name, labels, query, for_s, interval_s}] and
-           alertmanager: bool, pages: the selector of those that page; unreadable, once a gap has begun; gap, at its
-           end, with seconds and why; end, with errors: {rule: why}, and series: {rule: {selector: [[from, to], ...]}}:
-           when what a silent rule reads existed
-alert      name, labels, state: pending | firing | inactive, for_s, alertmanager: active | silenced | inhibited | "",
-           and of a monitor's alarm, monitor: practice | real
-notify     receiver, result: told | failing (it is tried again) | given-up | left (the canaries ended first), why,
-           notices: [{id, alarm, state: fired | cleared}], empty where it was a heartbeat
-deployment name, number, release, state, text, restarting: [node], runs: {node: the release of its process},
-           longest_pause_s; once it goes back, cause and why
-served     rows: [{source, part, requests, failed, p99_ms}]: customers' requests since the first fault, by the system's
-           monitor. An empty part stands for all routes or tables
-section    title, lines: [str]: a section that the system adds to the report
-summary    headline, chart: {title, unit, across, logarithmic, series: {name: [[Unix seconds, value], ...]}} or null:
-           the system's own opening of the report. With across, that figure stands in the place of the time
-incident   of a drill. state: harm or mitigated, with since_s: the second from which the load was hurt, or well;
-           expired; called-off: its fault was not confirmed; harmless: it has hurt nobody so far; postponed, with why:
-           the fault is due, and waits; baseline, with since_s: the load before that was disturbed
-pods       of the user's pods. state: begin, with unseen: what the account may not see; end
-pod        what Kubernetes has done to one: the fields of ``PodEvent`` in :mod:`reports.rundir.verdict`
-lobby      of a drill. state: open, with left_out: {route: the error that it has without a fault}; closed
-deadline   of a drill. of: repair | diagnosis, until_s: when the players' time for it ends
-step       of a drill on a private copy: what the players have done, as in :mod:`reports.judges.drill.player_steps`
-awaited    of a drill, when they change: harmed: [routes], unknown: [routes with too few requests to be judged]
-remains    of a drill, when it changes: what is left of the fault although the load is healthy, or ""
-restart    of a drill: node, replaced: bool. Somebody or something else than Blackstart has started it again
-page       name, url: a page that is served during the run. The terminal prints it
-note       text: for the reader of the timeline; moment_of: the name of the fault whose moment has come;
-           failover_of: that of a fault that has waited for a new leader, with ok: whether one came
-========== =====================================================================================================
-
+:mod:`reports.rundir.vocabulary` has the events and their fields. A new one also joins :data:`Event` and :class:`Emit`.
 Unknown events and fields are kept and shown, never refused: the vocabulary grows.
 """
 
@@ -84,30 +8,226 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, Protocol, TypeGuard, TypeVar, Unpack, cast, get_args, get_type_hints, overload
 
 import msgspec
 
 from blackstart._shared import timekeeping
 from blackstart._shared.masking.known import KNOWN
 from reports.rundir.clock import boot_ns
+from reports.rundir.vocabulary import Times, alarms, database, drills, game_days
 
-Event = dict[str, Any]
-Emit = Callable[..., object]
-"""``emit(event, **fields)`` writes an event to the run's timeline."""
-PHASES = (
-    "resolve", "preflight", "deploy", "warm-up", "steady-before", "method", "steady-after",
-    "rollback", "quiesce", "verify", "tear-down", "leftovers", "report",
-)  # fmt: skip
+Event = (
+    game_days.RunEvent
+    | game_days.PhaseEvent
+    | game_days.FaultEvent
+    | game_days.CorruptionEvent
+    | game_days.NodeStateEvent
+    | game_days.LeaderEvent
+    | game_days.PodsEvent
+    | game_days.PodChangeEvent
+    | game_days.LoadEvent
+    | game_days.ProbeEvent
+    | game_days.NoteEvent
+    | game_days.PageEvent
+    | game_days.SectionEvent
+    | game_days.SummaryEvent
+    | drills.LobbyEvent
+    | drills.IncidentEvent
+    | drills.DeadlineEvent
+    | drills.AwaitedEvent
+    | drills.RemainsEvent
+    | drills.StepEvent
+    | drills.RestartEvent
+    | alarms.CanariesEvent
+    | alarms.CanaryEvent
+    | alarms.WindowEvent
+    | alarms.AlarmEvent
+    | alarms.UnverifiedEvent
+    | alarms.MonitorIncidentEvent
+    | alarms.CustomersEvent
+    | alarms.ServedEvent
+    | alarms.NotifyEvent
+    | alarms.AlertsEvent
+    | alarms.AlertEvent
+    | database.RedundancyEvent
+    | database.CopiesEvent
+    | database.ReplicasEvent
+    | database.PartitionEvent
+    | database.SplitEvent
+    | database.HeatEvent
+    | database.NodeAddedEvent
+    | database.DrainedEvent
+    | database.FullDisksEvent
+    | database.ShiftEvent
+    | database.AdmissionEvent
+    | database.DeploymentEvent
+    | database.VerifiedEvent
+    | database.ReplicaDamageEvent
+    | database.ArchiveDamageEvent
+    | database.ArchiveRepairedEvent
+)
+"""A line of the timeline. Comparing ``event["event"]`` narrows it; so does :func:`is_a`."""
+OneEvent = TypeVar("OneEvent", bound=Event)
+Reader = TypeVar("Reader")
+
+
+class Emit(Protocol):
+    """``emit(event, **fields)`` writes an event to the run's timeline."""
+
+    @overload
+    def __call__(self, event: Literal["run"], /, **fields: Unpack[game_days.RunEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["phase"], /, **fields: Unpack[game_days.PhaseEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["fault"], /, **fields: Unpack[game_days.FaultEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["corruption"], /, **fields: Unpack[game_days.CorruptionEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["node"], /, **fields: Unpack[game_days.NodeStateEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["leader"], /, **fields: Unpack[game_days.LeaderEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["pods"], /, **fields: Unpack[game_days.PodsEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["pod"], /, **fields: Unpack[game_days.PodChangeEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["load"], /, **fields: Unpack[game_days.LoadEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["probe"], /, **fields: Unpack[game_days.ProbeEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["note"], /, **fields: Unpack[game_days.NoteEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["page"], /, **fields: Unpack[game_days.PageEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["section"], /, **fields: Unpack[game_days.SectionEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["summary"], /, **fields: Unpack[game_days.SummaryEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["lobby"], /, **fields: Unpack[drills.LobbyEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["incident"], /, **fields: Unpack[drills.IncidentEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["deadline"], /, **fields: Unpack[drills.DeadlineEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["awaited"], /, **fields: Unpack[drills.AwaitedEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["remains"], /, **fields: Unpack[drills.RemainsEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["step"], /, **fields: Unpack[drills.StepEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["restart"], /, **fields: Unpack[drills.RestartEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["canaries"], /, **fields: Unpack[alarms.CanariesEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["canary"], /, **fields: Unpack[alarms.CanaryEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["window"], /, **fields: Unpack[alarms.WindowEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["alarm"], /, **fields: Unpack[alarms.AlarmEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["unverified"], /, **fields: Unpack[alarms.UnverifiedEvent]) -> object: ...
+    @overload
+    def __call__(
+        self, event: Literal["monitor-incident"], /, **fields: Unpack[alarms.MonitorIncidentEvent]
+    ) -> object: ...
+    @overload
+    def __call__(self, event: Literal["customers"], /, **fields: Unpack[alarms.CustomersEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["served"], /, **fields: Unpack[alarms.ServedEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["notify"], /, **fields: Unpack[alarms.NotifyEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["alerts"], /, **fields: Unpack[alarms.AlertsEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["alert"], /, **fields: Unpack[alarms.AlertEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["redundancy"], /, **fields: Unpack[database.RedundancyEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["copies"], /, **fields: Unpack[database.CopiesEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["replicas"], /, **fields: Unpack[database.ReplicasEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["partition"], /, **fields: Unpack[database.PartitionEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["split"], /, **fields: Unpack[database.SplitEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["heat"], /, **fields: Unpack[database.HeatEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["node-added"], /, **fields: Unpack[database.NodeAddedEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["drained"], /, **fields: Unpack[database.DrainedEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["full-disks"], /, **fields: Unpack[database.FullDisksEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["shift"], /, **fields: Unpack[database.ShiftEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["admission"], /, **fields: Unpack[database.AdmissionEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["deployment"], /, **fields: Unpack[database.DeploymentEvent]) -> object: ...
+    @overload
+    def __call__(self, event: Literal["verified"], /, **fields: Unpack[database.VerifiedEvent]) -> object: ...
+    @overload
+    def __call__(
+        self, event: Literal["replica-damage"], /, **fields: Unpack[database.ReplicaDamageEvent]
+    ) -> object: ...
+    @overload
+    def __call__(
+        self, event: Literal["archive-damage"], /, **fields: Unpack[database.ArchiveDamageEvent]
+    ) -> object: ...
+    @overload
+    def __call__(
+        self, event: Literal["archive-repaired"], /, **fields: Unpack[database.ArchiveRepairedEvent]
+    ) -> object: ...
+
+
+PHASES: tuple[game_days.Phase, ...] = get_args(game_days.Phase)
 UNSEEN = "while nobody watched"
 """The detail of a fault that was healed at some time between two runs of canaries."""
 _encode = msgspec.json.Encoder().encode
-_decode = msgspec.json.Decoder(Event).decode
+_decode = msgspec.json.Decoder(dict[str, Any]).decode
 
 
-def times_of(start_boot_s: float, boot_s: float | None = None, wall_s: float | None = None) -> dict[str, float]:
+def unchecked(line: Mapping[str, object]) -> Event:
+    """Take a line for an event as it is: one that was stored, or whose fields :class:`Emit` has vouched for."""
+    return cast(Event, line)
+
+
+def decode_event(line: bytes | str) -> Event:
+    """Any JSON object will do. Raises :class:`msgspec.DecodeError`."""
+    return unchecked(_decode(line))
+
+
+def as_emit(write: Callable[..., object]) -> Emit:
+    """Decorates a function or method that takes any event, so that the type checker checks its callers."""
+    return write
+
+
+@cache  # on first use, since the load's drivers import this module and read no event
+def _names() -> dict[type, str]:
+    return {kind: get_args(get_type_hints(kind)["event"])[0] for kind in get_args(Event)}
+
+
+def is_a(event: Event, kind: type[OneEvent]) -> TypeGuard[OneEvent]:
+    """Unlike a comparison of ``event["event"]``, this bears a stored line that has no name."""
+    return event.get("event") == _names()[kind]
+
+
+def events_of(kind: type[OneEvent], events: Iterable[Event]) -> list[OneEvent]:
+    return [event for event in events if is_a(event, kind)]
+
+
+def handling(
+    kind: type[OneEvent], handler: Callable[[Reader, float, OneEvent], None]
+) -> tuple[str, Callable[[Reader, float, Any], None]]:
+    """An item of a table of methods by the event's name. The type checker sees to it that the two belong together."""
+    return _names()[kind], handler
+
+
+def times_of(start_boot_s: float, boot_s: float | None = None, wall_s: float | None = None) -> Times:
     """The three times with which an event begins. By default it happens now."""
     now = boot_ns() / 1e9
     boot = now if boot_s is None else boot_s
@@ -136,13 +256,13 @@ class EventLog:
 
         A simulated run gives ``wall_s``, too, so that nothing of this machine's clocks is in its events.
         """
-        return self.write({**times_of(self.start_boot_s, boot_s, wall_s), "event": event, **fields})
+        return self.write(unchecked({**times_of(self.start_boot_s, boot_s, wall_s), "event": event, **fields}))
 
     def write(self, line: Event) -> Event:
         """Write an event that has its times, without secrets."""
         text = _encode(line).decode()
         if (masked := KNOWN.mask_json(text)) != text:
-            line = _decode(masked)
+            line = decode_event(masked)
         data = masked.encode() + b"\n"
         if self._unended:
             data = b"\n" + data
@@ -178,7 +298,7 @@ def read_events(path: str | os.PathLike[str]) -> tuple[list[Event], list[str]]:
         if not line.strip():
             continue
         try:
-            events.append(_decode(line))
+            events.append(decode_event(line))
         except msgspec.DecodeError as error:
             problems.append(f"{where.name} line {number}: {error}")
     events.sort(key=_time_of)

@@ -13,12 +13,14 @@ from typing import Any
 
 import msgspec
 
-_decode = msgspec.json.Decoder(dict[str, Any]).decode
+NodeEvent = dict[str, Any]
+"""A line of a node's own log, which has another vocabulary than the timeline."""
+_decode = msgspec.json.Decoder(NodeEvent).decode
 
 
 def read_node_events(
     directory: str | os.PathLike[str], names: Collection[str] | None, start_boot_s: float
-) -> list[dict[str, Any]]:
+) -> list[NodeEvent]:
     """Read the events with these names, or all, from the nodes' logs, sorted by ``t`` (seconds of the run). The last
     line of a node that lost its power may be torn, and is left out."""
     wanted = [f'"{name}"'.encode() for name in names or ()]

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any
 
 from blackstart.errors import PlatformError
 from blackstart.system import Chart, Summary
-from reports.rundir.events import Event
+from reports.rundir.events import Event, events_of
+from reports.rundir.vocabulary.game_days import ChartFields, SummaryEvent
 
 
-def summary_fields(summary: Summary) -> dict[str, Any]:
+def summary_fields(summary: Summary) -> SummaryEvent:
     """The fields of the event. Raises :class:`PlatformError` if a plug-in has returned something else."""
     try:
         return {"headline": str(summary.headline), "chart": summary.chart and _chart_fields(summary.chart)}
@@ -20,19 +20,24 @@ def summary_fields(summary: Summary) -> dict[str, Any]:
         raise PlatformError(f"summary() of the system has returned {summary!r:.80}: {error}", hint=hint) from error
 
 
-def _chart_fields(chart: Chart) -> dict[str, Any]:
+def _chart_fields(chart: Chart) -> ChartFields:
     series = {}
     for name, points in chart.series.items():
         numbers = [(float(wall_s), float(value)) for wall_s, value in points]
         # JSON has no way to write the others.
         series[str(name)] = [point for point in numbers if all(map(math.isfinite, point))]
-    axes = {"unit": str(chart.unit), "across": str(chart.across), "logarithmic": bool(chart.logarithmic)}
-    return {"title": str(chart.title), **axes, "series": series}
+    return ChartFields(
+        title=str(chart.title),
+        unit=str(chart.unit),
+        across=str(chart.across),
+        logarithmic=bool(chart.logarithmic),
+        series=series,
+    )
 
 
 def recorded_summary(events: Sequence[Event]) -> Summary:
     """The summary of a run, with its times in seconds of the run; an empty one if the system gave none."""
-    event = next((event for event in events if event.get("event") == "summary"), None)
+    event = next((event for event in events_of(SummaryEvent, events)), None)
     if event is None:
         return Summary()
     chart = event["chart"]

@@ -14,6 +14,7 @@ import msgspec
 from blackstart.claims import EXIT_CODES, Claim, State, Word
 from blackstart.excuses import Excused
 from reports.rundir.ledger import DamageEntry
+from reports.rundir.vocabulary.game_days import PodState
 
 Result = Literal["ok", "failed", "unknown", "skipped"]
 STATES: dict[Result, State] = {"ok": "held", "failed": "refuted", "unknown": "untested", "skipped": "untested"}
@@ -414,7 +415,7 @@ class PodEvent(msgspec.Struct, kw_only=True, frozen=True):
     at_s: float
     node: str
     pod: str
-    state: Literal["unready", "ready", "died", "restarted", "crash-loop", "evicted", "deleted", "replaced"]
+    state: PodState
     text: str
     cluster_time: str = ""
     stays_in_service: bool = False

@@ -29,7 +29,9 @@ from reports.judges.judge import Evidence, gather
 from reports.judges.pressure import HostPressure
 from reports.judges.words.rehearsals import wording_of
 from reports.rundir import CheckResult, Event, Verdict
+from reports.rundir.events import events_of
 from reports.rundir.history import JOURNEYS, QUERY, REQUEST, Operation
+from reports.rundir.vocabulary.game_days import FaultEvent, FaultState, LoadEvent, PhaseEvent, ProbeEvent
 
 HELD_S = 0.2
 """A write that is missed only by the read right after it may have been done since."""
@@ -54,9 +56,10 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
     seen.hits = sum(fault.hits or 0 for fault in verdict.faults)
     events = evidence.events
     seen.injected_s, seen.healing_s = times_of_faults(events)
-    of_the_fault = [event for event in events if event.get("name") not in (SLOWING, STALL)]
-    seen.struck_s = min(_times(of_the_fault, event="fault", state="injected"), default=seen.injected_s)
-    seen.ended_s = max(_times(events, event="phase", state="end", phase="steady-after"))
+    of_the_fault = [event for event in events_of(FaultEvent, events) if event.get("name") not in (SLOWING, STALL)]
+    seen.struck_s = min(_times(of_the_fault, "injected"), default=seen.injected_s)
+    ends = [event for event in events_of(PhaseEvent, events) if event.get("state") == "end"]
+    seen.ended_s = max(event["t"] for event in ends if event.get("phase") == "steady-after")
     seen.host = Host.of(evidence.host, seen.healing_s, seen.ended_s)
     checks = {check.name: check for check in verdict.checks}
     seen.services = _services(checks[RECOVERED], events, _service_of_node(game, layout))
@@ -74,7 +77,7 @@ def observe(game: GameDay, verdict: Verdict, redact: Callable[[str], str], layou
 
 def _cores_under_load(evidence: Evidence) -> float:
     """Before the load, the processes of a game day start, which is the same for every project."""
-    began_s = min(_times(evidence.events, event="load"), default=0.0)
+    began_s = min((event["t"] for event in events_of(LoadEvent, evidence.events)), default=0.0)
     shares = [sample.own + sample.unattributed for sample in evidence.host if sample.end_s > began_s]
     return processors() * median(shares or [1.0])
 
@@ -90,8 +93,8 @@ def _journey_error(game: GameDay, history: History) -> str:
 
 def times_of_faults(events: Sequence[Event]) -> tuple[float, float]:
     """When the injection of the first fault began, and when the last began to be reverted; 0 without any."""
-    injected_s = min(_times(events, event="fault", state="injecting"), default=0.0)
-    return injected_s, max(_times(events, event="fault", state="healing"), default=0.0)
+    injected_s = min(_times(events, "injecting"), default=0.0)
+    return injected_s, max(_times(events, "healing"), default=0.0)
 
 
 def exposures_in(history: History, journeys: Collection[str], start_s: float, end_s: float) -> dict[str, Exposure]:
@@ -170,7 +173,7 @@ def _why_it_proves_nothing(game: GameDay, verdict: Verdict, evidence: Evidence) 
             return f"the fault is {fault.effect}: {fault.detail}"
     if evidence.history.problems:
         return "the history of the load is damaged"
-    begun_s = _times(evidence.events, event="fault", state="injecting")
+    begun_s = _times(evidence.events, "injecting")
     if any(fault.name == STALL for fault in verdict.faults) and not was_work_waiting(evidence.history, max(begun_s)):
         return "it held no job of a journey when it was struck; give a --journey that awaits its work"
     return ""
@@ -199,15 +202,14 @@ def _was_asking_for_a_job(writes: Sequence[Written], at_s: float) -> bool:
     return any(at_s - one.sent_s >= usual_s[one.terms.source] + HELD_S for one in under_way)
 
 
-def _times(events: Sequence[Event], **fields: str) -> list[float]:
-    """The times of the events that have all these fields."""
-    return [event["t"] for event in events if fields.items() <= event.items()]
+def _times(events: Sequence[Event], state: FaultState) -> list[float]:
+    return [event["t"] for event in events_of(FaultEvent, events) if event.get("state") == state]
 
 
 def _services(recovered: CheckResult, events: Sequence[Event], service_of: dict[str, str]) -> Services:
     services = Services(recovered.looked_at, _changes(events, service_of))
     # A store may pass its health check and still refuse writes.
-    if any(event.get("name") == WRITABLE and not event["ok"] for event in events):
+    if any(event.get("name") == WRITABLE and not event["ok"] for event in events_of(ProbeEvent, events)):
         services.down = dict.fromkeys(service_of.values(), Trouble(Cause.TAKES_NO_WRITES, "it takes no writes"))
     # A slow check may be excused, and must hide neither that nor the trouble of another replica.
     for finding in recovered.findings:

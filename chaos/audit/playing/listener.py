@@ -19,6 +19,8 @@ from chaos.audit.playing.evidence import times_of_faults
 from loadgen.journey.verification import NotRestarted
 from reports.judges.harm.baseline import Baselines
 from reports.rundir import Event
+from reports.rundir.events import is_a
+from reports.rundir.vocabulary.game_days import FaultEvent, PhaseEvent
 
 WITHOUT_AFTERMATH = ("baseline", "restore", "upgrade", "surge-control")
 """They have no fault, or watch their stages by themselves."""
@@ -81,6 +83,8 @@ class Listener:
             # The journey's setup has just made its user, who in production would be months old.
             self._must_sync = False
             self._sandbox.sync()
+        if event["event"] != "phase":
+            return
         if self._watches and event.get("phase") == "method" and event["state"] == "end":
             self._aftermath.begin(event["t"])
         if event.get("phase") == "quiesce" and event["state"] == "begin":
@@ -89,8 +93,14 @@ class Listener:
     def _begins_or_ends_counting(self, event: Event) -> bool:
         """Packets are counted around the baseline's last phase, or a fault that can cause retries."""
         if self._experiment.fault == "baseline":
-            return event.get("phase") in ("method", "steady-after") and event["state"] == "end"
-        return self._experiment.fault in ("pause", "reset") and event.get("state") in ("injected", "healing")
+            return (
+                is_a(event, PhaseEvent) and event.get("phase") in ("method", "steady-after") and event["state"] == "end"
+            )
+        return (
+            self._experiment.fault in ("pause", "reset")
+            and is_a(event, FaultEvent)
+            and event.get("state") in ("injected", "healing")
+        )
 
     def rates(self) -> dict[Link, float]:
         """Packets with requests per second, between the two readings."""

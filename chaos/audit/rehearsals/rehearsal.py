@@ -32,6 +32,7 @@ from reports.judges.checkers.application_writes import fates_in_words
 from reports.judges.checkers.workloads.journey import LOST, NEVER_FINISHED
 from reports.rundir import CheckResult
 from reports.rundir.clock import boot_s
+from reports.rundir.vocabulary.game_days import FaultState
 
 WRITES = 2
 """Of each journey, at each stage."""
@@ -123,7 +124,7 @@ class Rehearsal(ABC):
     def _note(self, text: str) -> None:
         self._records.emit("note", text=text)
 
-    def _event(self, state: str, detail: str = "") -> None:
+    def _event(self, state: FaultState, detail: str = "") -> None:
         action = self._action
         self._records.emit(
             "fault", name=action.name, fault_kind=action.kind, targets=action.targets, state=state, detail=detail

@@ -12,7 +12,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Any
 
 from rich.console import Console, Group, RenderableType
 from rich.live import Live
@@ -25,7 +24,11 @@ from blackstart._shared.phrases import action_state
 from chaos.commands.progress import redraws
 from chaos.planning.prepare import Prepared
 from reports.judges.drill.player_steps import step_of
+from reports.rundir import Event
 from reports.rundir.events import PHASES
+from reports.rundir.vocabulary.database import RedundancyEvent
+from reports.rundir.vocabulary.drills import DeadlineEvent, IncidentEvent, LobbyEvent, RestartEvent, StepEvent
+from reports.rundir.vocabulary.game_days import LoadEvent
 
 SILENT_S = 10.0
 """Wall-clock seconds of silence after which the display says that a simulation or the verification goes on."""
@@ -55,68 +58,67 @@ class ScreenState:
         self.phase = ""
         self.done: list[str] = []
         self.deploy = ""
-        self.zones: dict[str, deque[dict[str, Any]]] = {}
+        self.zones: dict[str, deque[LoadEvent]] = {}
         self.faults: dict[str, tuple[str, list[str], str]] = {}
-        self.redundancy: dict[str, Any] = {}
+        self.redundancy: RedundancyEvent | None = None
         self.alarms: list[str] = []
         """The firing alarms."""
         self.last: deque[str] = deque(maxlen=6)
 
-    def take(self, event: dict[str, Any]) -> str | None:
+    def take(self, event: Event) -> str | None:
         """Apply an event; return the line to display for it, if any."""
         self.t = max(self.t, float(event.get("t", 0.0)))
-        kind = event["event"]
-        if kind == "load":
+        if event["event"] == "load":
             self.zones.setdefault(str(event.get("source", event["az"])), deque(maxlen=WIDTH)).append(event)
             return None
-        line = self.line(kind, event)
+        line = self.line(event)
         # The panel has a line of its own for redundancy, which would push all else out of the recent events.
-        if line is not None and kind != "redundancy":
+        if line is not None and event["event"] != "redundancy":
             self.last.append(f"{event['t']:7.1f}s  {line}")
         return line
 
-    def line(self, kind: str, event: dict[str, Any]) -> str | None:
-        if kind == "phase":
+    def line(self, event: Event) -> str | None:
+        if event["event"] == "phase":
             name = str(event["phase"])
             if event["state"] == "end":
                 self.done.append(name)
                 return None
             self.phase = name
             return f"phase: {name}"
-        if kind == "fault":
+        if event["event"] == "fault":
             name, state = str(event["name"]), action_state(str(event.get("fault_kind")), str(event["state"]))
             self.faults[name] = (state, list(event.get("targets", [])), str(event.get("detail", "")))
             return f"{name}: {state}" + (f" ({event['detail']})" if event.get("detail") else "")
-        if kind == "redundancy":
+        if event["event"] == "redundancy":
             before, self.redundancy = self.redundancy, event
             if before and redundancy_text(before) == redundancy_text(event):
                 return None
             return redundancy_text(event)
-        if kind == "leader":
+        if event["event"] == "leader":
             return f"{event['group']}: leader {event['previous'] or 'nobody'} -> {event['node'] or 'nobody'}"
-        if kind == "node":
+        if event["event"] == "node":
             why = f" ({event['detail']})" if event["state"] == "ended" else ""
             return f"{event['node']} is {event['state']}{why}"
-        if kind == "shift":
+        if event["event"] == "shift":
             return str(event["text"])
-        if kind == "pod":
+        if event["event"] == "pod":
             return f"{event['node']} {event['text']}"
-        if kind == "probe":
+        if event["event"] == "probe":
             result = (
                 "has no data" if event.get("no_data") else f"{event['value']} {'holds' if event['ok'] else 'FAILS'}"
             )
             return f"steady state {event['name']}: {event['query']} {result}"
-        if kind == "alarm":
+        if event["event"] == "alarm":
             fired = event["state"] == "fired"
             self.alarms = [name for name in self.alarms if name != event["name"]] + ([str(event["name"])] * fired)
             return f"alarm {event['name']} {event['state']}"
-        if kind in ("restart", "step", "incident", "lobby", "deadline"):
-            return drill_line(kind, event)
-        if kind == "alert":
+        if event["event"] in ("restart", "step", "incident", "lobby", "deadline"):
+            return drill_line(event)
+        if event["event"] == "alert":
             muted = event["alertmanager"] not in ("", "active")
             labels = ", ".join(f"{label}={value}" for label, value in event["labels"].items())
             return f"alert {event['name']} ({labels}) is {event['alertmanager'] if muted else event['state']}"
-        return str(event["text"]) if kind in ("note", "deployment") else None
+        return str(event["text"]) if event["event"] in ("note", "deployment") else None
 
 
 class Display:
@@ -152,7 +154,7 @@ class Display:
             self._live.stop()
             self._live = None
 
-    def take(self, event: dict[str, Any]) -> None:
+    def take(self, event: Event) -> None:
         """Apply an event of the run to the screen state, and print it if there is no live display."""
         if event["event"] == "page":  # above the panel, where it stays
             self.console.print(page_line(str(event["name"]), str(event["url"])), soft_wrap=True)
@@ -253,20 +255,22 @@ class Display:
         return [Text(redundancy_text(event), style="green" if event["full"] else "red")]
 
 
-def drill_line(kind: str, event: dict[str, Any]) -> str | None:
+def drill_line(event: RestartEvent | StepEvent | IncidentEvent | LobbyEvent | DeadlineEvent) -> str | None:
     if step := step_of(event):
         return step.clause
-    if kind == "deadline":
+    if event["event"] == "deadline":
         return "the diagnosis stays open until the players have set their marks" if event["of"] == "diagnosis" else None
-    if kind == "incident":
+    if event["event"] == "incident":
         return ": ".join(filter(None, [INCIDENT.get(event["state"]), event.get("why")])) or None
+    if event["event"] != "lobby":
+        return None
     if event["state"] == "closed":
         return "the drill has begun"
     failing = [f"{route} ({error})" for route, error in event["left_out"].items()]
     return f"left out, since they fail even without a fault: {', '.join(failing)}" if failing else None
 
 
-def redundancy_text(event: dict[str, Any]) -> str:
+def redundancy_text(event: RedundancyEvent) -> str:
     """The status line for a ``redundancy`` event."""
     if event["below"]:
         return f"partitions with fewer than three copies: {event['below']} of {event['groups']}"
@@ -292,7 +296,6 @@ def ask_terminal(console: Console, prompt: str, timeout_s: float) -> str | None:
     return sys.stdin.readline() if ready else None
 
 
-def quiet(event: dict[str, Any]) -> bool:
+def quiet(event: Event) -> bool:
     """Whether plain output omits an event: a zone outage causes dozens of leader and node events."""
-    kind, state = str(event["event"]), str(event.get("state", ""))
-    return kind == "leader" or (kind == "node" and state != "ended")
+    return event["event"] == "leader" or (event["event"] == "node" and event.get("state") != "ended")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import closing
-from typing import Any, Final
+from typing import Final
 
 from rich.console import Console
 
@@ -23,6 +23,9 @@ from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.planning.prepare import Prepared
 from reports.judges.alerts.selector import is_of_canaries
 from reports.judges.drill import secrecy
+from reports.rundir import Event
+from reports.rundir.events import unchecked
+from reports.rundir.vocabulary.alarms import AlarmEvent
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""
@@ -65,9 +68,9 @@ class Receivers:
         self._notifier.close()
         self._end_silences()
 
-    def hear(self, event: Mapping[str, Any]) -> None:
+    def hear(self, event: Event) -> None:
         """Pass an event of the run to the notifier, with this machine's time: an embedded cluster's clock may lag."""
-        self._notifier.hear(self._incidents.grouped({**event, "wall": time.time()}))
+        self._notifier.hear(self._incidents.grouped(unchecked({**event, "wall": time.time()})))
         self._notifier.follow(Present())
 
     def _silence(self) -> None:
@@ -105,8 +108,14 @@ def tell_of_round(name: str, ended: Round, out: Console) -> None:
         out.print(sentence(receiver, result, notices, why), markup=False, highlight=False, soft_wrap=True)
 
     watched, now = f"game day {ended.schedule}", time.time()
-    alarm, severity = (HARM, "critical") if ended.harm else (FAILED, "warning")
-    event = {"event": "alarm", "name": alarm + ended.schedule, "state": "fired", "wall": now, "severity": severity}
+    alarm = HARM if ended.harm else FAILED
+    event: AlarmEvent = {
+        "event": "alarm",
+        "name": alarm + ended.schedule,
+        "state": "fired",
+        "wall": now,
+        "severity": "critical" if ended.harm else "warning",
+    }
     event |= {"why": trouble_of(ended), "incident": incident_id(watched, alarm, now), "subject": watched}
     event |= {"kind": "data" if ended.harm else "job", "level": ["critical"] if ended.harm else []}
     file, _ = load(name)

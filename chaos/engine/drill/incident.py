@@ -17,6 +17,7 @@ from reports.judges.harm.baseline import WHOLE_LOAD
 from reports.judges.harm.course import State
 from reports.judges.harm.recovery import Assessment
 from reports.rundir.entries import Entry, read_entries
+from reports.rundir.vocabulary.drills import AwaitedEvent
 
 POLL_S: Final = 0.5
 CALM_S: Final = 10.0
@@ -192,7 +193,7 @@ class IncidentWatch:
         return read_entries(self._run.path)
 
 
-def _awaited_in(assessment: Assessment) -> dict[str, list[str]]:
+def _awaited_in(assessment: Assessment) -> AwaitedEvent:
     """The fields of the event ``awaited``. A load without routes has none to name."""
 
     def routes_in(state: State) -> list[str]:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from cluster.gameday.playbook.deploy import DeployOptions
     from cluster.gameday.releases.plan import Deployment, Order
     from cluster.gameday.releases.real import RealFleet
+    from reports.rundir.vocabulary.database import DeploymentStep
 
 
 def _option(metavar: str, text: str, default: str | bool = False) -> Any:
@@ -125,7 +126,7 @@ def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
 
     began, watchers, journal = time.monotonic(), Watchers(made.state_dir), Journal(made.state_dir)
 
-    def tell(told: dict[str, Any]) -> None:
+    def tell(told: DeploymentStep) -> None:
         say(f"{time.monotonic() - began:6.1f}s  {told['text']}")
         watchers.tell(told)
 

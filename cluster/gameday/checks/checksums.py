@@ -12,8 +12,9 @@ from collections.abc import Sequence
 from blackstart._shared.phrases import counted, every
 from reports.judges.checkers.evidence import Check, History, conclude, describe, finding
 from reports.judges.metrics import is_good, load_operations
-from reports.rundir import CheckResult, Event, Finding, Operation, RunDir, read_node_events
+from reports.rundir import CheckResult, Finding, Operation, RunDir, read_node_events
 from reports.rundir.history import READS, WRITES
+from reports.rundir.nodes import NodeEvent
 
 NAME = "checksums"
 DAMAGED, REFUSED = "message-damaged", "message-refused"
@@ -52,7 +53,7 @@ def check(run: RunDir, history: History) -> CheckResult:
     )
 
 
-def damaged_messages(run: RunDir) -> tuple[list[Event], list[Event]]:
+def damaged_messages(run: RunDir) -> tuple[list[NodeEvent], list[NodeEvent]]:
     """The damaged messages that their receivers refused, and those that they accepted."""
     events = read_node_events(run.nodes, (DAMAGED, REFUSED), run.start_boot_s)
     refusals = Counter(_arrival(event) for event in events if event["event"] == REFUSED)
@@ -79,7 +80,7 @@ def wrong_values(operations: Sequence[Operation]) -> list[Operation]:
     ]
 
 
-def _arrival(event: Event) -> tuple[str, str, float]:
+def _arrival(event: NodeEvent) -> tuple[str, str, float]:
     return event["node"], event["sender"], event["t"]
 
 

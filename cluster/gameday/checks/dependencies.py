@@ -24,8 +24,10 @@ from reports.judges.checkers.evidence import Check, History, conclude, describe,
 from reports.judges.metrics import fault_records, is_good, load_operations
 from reports.judges.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events, read_probes
+from reports.rundir.events import events_of
 from reports.rundir.host import read_host_samples
-from reports.rundir.nodes import read_node_events
+from reports.rundir.nodes import NodeEvent, read_node_events
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 NAME = "dependencies"
 WINDOW_S = 2.0
@@ -71,7 +73,7 @@ def check(run: RunDir, history: History) -> CheckResult:
     said = [f"MemDS did {min(ratios):.2f} to {max(ratios):.2f} look-ups a request"] if ratios else []
     said += [f"warm routers served {counted(served, 'request')} during faults of services"] if served else []
     doubts = [f"the timeline cannot be read ({problem})" for problem in unreadable[:1]]
-    recorded = {event.get("name") for event in events if event.get("event") == "fault"}
+    recorded = {event.get("name") for event in events_of(FaultEvent, events)}
     unrecorded = [fault.name for fault in faults_with_evidence(run) if fault.name not in recorded]
     doubts += [f"the timeline has no event for '{name}'" for name in unrecorded]
     excused = list(_excused_by_other_faults(windows, calm, outages))
@@ -145,7 +147,7 @@ def _tests_stability(outages: Sequence[Outage]) -> bool:
     )
 
 
-def lookups_by_window(events: Iterable[Event]) -> dict[int, float]:
+def lookups_by_window(events: Iterable[NodeEvent]) -> dict[int, float]:
     """Count MemDS look-ups per time window; a second that spans two windows is split between them."""
     found: dict[int, float] = {}
     for event in events:

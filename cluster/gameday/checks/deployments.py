@@ -18,7 +18,10 @@ from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.judges.metrics import fault_records, load_operations
 from reports.judges.pressure import TIMED_OUT, HostPressure
 from reports.rundir import CheckResult, Event, Plan, PlannedFault, RunDir, read_events, read_node_events
+from reports.rundir.events import events_of
 from reports.rundir.host import read_host_samples
+from reports.rundir.nodes import NodeEvent
+from reports.rundir.vocabulary.alarms import AlarmEvent
 
 NAME = "deployments"
 KIND = "deploy"
@@ -62,7 +65,7 @@ def check(run: RunDir, history: History) -> CheckResult:
 
 
 def _excused(
-    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event]
+    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[NodeEvent]
 ) -> Iterator[Excused]:
     """The harm that would count against a deployment without findings on a quiet host, or else without other faults."""
     if on_a_quiet_host := next(_felt(story, action, events, elected, HostPressure()), ""):
@@ -108,7 +111,7 @@ def _ending(story: Story, action: PlannedFault, plan: Plan) -> Iterator[str]:
 
 
 def _felt(
-    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[Event], pressure: HostPressure
+    story: Story, action: PlannedFault, events: Sequence[Event], elected: Sequence[NodeEvent], pressure: HostPressure
 ) -> Iterator[str]:
     """Harm done by a completed deployment: failed requests, or a lease wait because a leader did not step down."""
     if story.last["state"] != "done":
@@ -140,9 +143,8 @@ def _stale(story: Story, everyone: Sequence[Story]) -> Iterator[str]:
 def _deaf(story: Story, events: Sequence[Event]) -> Iterator[str]:
     """Alarms that fired during the rollout and did not stop it."""
     onward = [it["t"] for it in story.told if it["state"] == "done" or (it["restarting"] and "cause" not in it)]
-    for event in events if onward else ():
-        fired = event.get("event") == "alarm" and event.get("state") == "fired"
-        if fired and onward[0] < event["t"] < onward[-1] - HEEDED_S:
+    for event in events_of(AlarmEvent, events) if onward else ():
+        if event.get("state") == "fired" and onward[0] < event["t"] < onward[-1] - HEEDED_S:
             yield f"went on although the alarm {event['name']} had fired at {event['t']:.1f} s"
 
 

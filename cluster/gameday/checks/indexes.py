@@ -15,6 +15,8 @@ from blackstart._shared.phrases import counted
 from cluster.gameday.checks.replicas_agree import LOAD_TABLE
 from reports.judges.checkers.evidence import FINDINGS_MAX, Check, History
 from reports.rundir import CheckResult, Finding, IndexDump, IndexRows, RunDir, TableDump, read_events
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.game_days import NoteEvent
 
 NAME = "indexes"
 INDEXED_PROFILE = "indexed"
@@ -37,7 +39,7 @@ def check_run(run: RunDir, history: History) -> CheckResult:
         if locust and locust.found_in_indexes and not result.looked_at and result.result in ("ok", "skipped"):
             return CheckResult(name=NAME, result="unknown", why="the locustfile's indexes have rows, but none was read")
         return result
-    added = any(event.get("text") == ADDED_NOTE for event in read_events(run.events)[0])
+    added = any(event.get("text") == ADDED_NOTE for event in events_of(NoteEvent, read_events(run.events)[0]))
     return check(run.read_index_rows(), planned=(*CREATED_WITH_TABLE, ADDED) if added else CREATED_WITH_TABLE)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -24,6 +23,9 @@ from reports.rundir import (
     read_events,
     read_ledger,
 )
+from reports.rundir.events import events_of
+from reports.rundir.nodes import NodeEvent
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 NAME = "replicas_agree"
 LOAD_TABLE = "load"
@@ -34,7 +36,13 @@ FAILING_WRITES = ("disk-error", "disk-full", "disk-read-only")
 def check_run(run: RunDir, history: History) -> CheckResult:
     damaged = frozenset(entry.node for entry in read_ledger(run.ledger))
     scrub, events = run.read_scrub(), read_events(run.events)[0]
-    struck = damaged.union(*(event.get("targets", ()) for event in events if event.get("fault_kind") in FAILING_WRITES))
+    struck = damaged.union(
+        *(
+            event.get("targets", ())
+            for event in events_of(FaultEvent, events)
+            if event.get("fault_kind") in FAILING_WRITES
+        )
+    )
     disks = [disk for disk in scrub.disks if disk.node not in struck] if scrub else []
     result = check(scrub, damaged, planned_partitions(run.read_plan()), disks)
     if scrub is None:
@@ -107,13 +115,13 @@ def check(
     )
 
 
-def _unexplained(event: dict[str, Any], damaged: frozenset[str]) -> bool:
+def _unexplained(event: NodeEvent, damaged: frozenset[str]) -> bool:
     if event.get("event") == "scrub-unsettled":
         return damaged.isdisjoint(event.get("said") or damaged)
     return event.get("event") == "replica-damage" and str(event.get("node_damaged")) not in damaged
 
 
-def _told(event: dict[str, Any]) -> Finding:
+def _told(event: NodeEvent) -> Finding:
     node, group = event.get("node_damaged", "a node"), event.get("group")
     where = f", first at key {key_in_words(event['key'])} ({event.get('detail')})" if event.get("key") else ""
     what = f"during the run {node} differed from its peers in {group} at slot {event.get('slot')}{where}"

@@ -14,6 +14,8 @@ from blackstart._shared.phrases import named, seconds
 from reports.judges.checkers.evidence import Check, History, conclude
 from reports.judges.metrics import fault_records, load_operations
 from reports.rundir import CheckResult, Event, Finding, Operation, Plan, RunDir, read_events
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.database import ShiftEvent
 
 NAME = "zone_shift"
 WITHIN_S = 20.0
@@ -117,7 +119,7 @@ def bad_spells(plan: Plan, events: Sequence[Event]) -> Iterator[Spell]:
 
 
 def shifts_in(events: Sequence[Event]) -> list[Spell]:
-    changes = [(event["t"], event["zone"]) for event in events if event.get("event") == "shift"]
+    changes = [(event["t"], event["zone"]) for event in events_of(ShiftEvent, events)]
     spans = pairwise([*changes, (math.inf, "")])
     return [Spell(frozenset([zone]), begin_s, end_s) for (begin_s, zone), (end_s, _) in spans if zone]
 

@@ -39,6 +39,7 @@ from cluster.runtime.embedded import EmbeddedCluster
 from cluster.runtime.state import archive_of
 from cluster.store.objects import ARCHIVING, Objects, RequestLimits
 from reports.rundir import Scrub, ScrubDisk, ScrubGroup, ScrubReference, ScrubReplica
+from reports.rundir.events import Emit
 
 ARCHIVED_WAIT_S = 45.0
 """How long the barrier may take to come into the archive: an outage just before may have left much to upload."""
@@ -68,8 +69,6 @@ DAMAGE_TOLD = (
 )
 """Node events about damaged rows and archives. The ledger tracks damaged pages and logs."""
 
-Tell = Callable[..., object]
-"""``tell(event, **fields)``: an event for the timeline."""
 Progress = Callable[[str], object]
 
 
@@ -110,7 +109,7 @@ class ScrubTarget:
     zones: Mapping[str, str]
     reader: ArchiveReader | None = None
     heal: bool = False
-    tell: Tell = lambda event, **fields: None
+    tell: Emit = lambda event, /, **fields: None
     pace: Pace = FULL_SPEED
     statuses: dict[str, tuple[float, dict[str, Mapping[str, Any]]]] = field(default_factory=dict)
     """By node: until when its last status is used, and its replicas by group."""
@@ -197,7 +196,7 @@ def scrub(
     heal: bool = False,
     disks: bool = False,
     pace: Pace = FULL_SPEED,
-    tell: Tell = lambda event, **fields: None,
+    tell: Emit = lambda event, /, **fields: None,
     progress: Progress = lambda text: None,
 ) -> Scrub:
     """Scrub every group of every table. A group that cannot be scrubbed is in the result with its error.

@@ -15,6 +15,8 @@ from cluster.gameday.releases.deployer import LOOK_S, Deployer, Surroundings, pl
 from cluster.gameday.releases.fleet import DeployableFleet
 from cluster.gameday.releases.ledger import Ledger
 from cluster.runtime.releases import Release
+from reports.rundir.events import Emit
+from reports.rundir.vocabulary.game_days import FaultState
 
 TURN_S = 0.01
 """Minimum pause between steps, so that a due fault can be injected."""
@@ -29,7 +31,7 @@ class Deployments:
         fleet: DeployableFleet,
         directory: Path,
         alarms: Callable[[], Sequence[str]],
-        emit: Callable[..., object],
+        emit: Emit,
         plant: ModuleType | None = None,
     ) -> None:
         self._options = {n: it.with_ for n, it in enumerate(playbook.method) if isinstance(it, DeployAction)}
@@ -75,6 +77,6 @@ class Deployments:
         self._as_fault(action, "healed")
         self._over.add(action.name)
 
-    def _as_fault(self, action: Planned, state: str, detail: str = "") -> None:
+    def _as_fault(self, action: Planned, state: FaultState, detail: str = "") -> None:
         targets = list(action.targets)
         self._emit("fault", name=action.name, fault_kind=action.kind, targets=targets, state=state, detail=detail)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from blackstart.errors import InputError
 from cluster.gameday.playbook.deploy import RolloutPace
@@ -17,6 +17,7 @@ from cluster.gameday.releases.restart import TELL_S, Restarts
 from cluster.gameday.releases.signals import Signals
 from cluster.runtime.base import NodeFailed
 from cluster.runtime.releases import Release
+from reports.rundir.vocabulary.database import DeploymentCause, DeploymentStep
 
 LOOK_S: Final = 0.4
 ZONES_MIN: Final = 3
@@ -27,7 +28,7 @@ class Surroundings(NamedTuple):
 
     alarms: Callable[[], Sequence[str]]
     under_fault: Callable[[], Collection[str]]
-    tell: Callable[[dict[str, Any]], object]
+    tell: Callable[[DeploymentStep], object]
 
 
 def plan(
@@ -146,7 +147,7 @@ class Deployer:
     def _tell(self) -> None:
         it = self.deployment
         self._said = it.says()
-        cause = {"cause": it.cause.kind, "why": it.cause.text} if it.cause is not None else {}
+        cause = DeploymentCause(cause=it.cause.kind, why=it.cause.text) if it.cause is not None else DeploymentCause()
         self.around.tell(
             {"number": it.number, "release": it.release.name, "state": it.state, "text": it.says(), **cause,
              "restarting": it.in_hand, "runs": self.fleet.running(), "longest_pause_s": round(it.longest_pause_s, 4)}

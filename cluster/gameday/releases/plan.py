@@ -10,8 +10,9 @@ import msgspec
 
 from blackstart.nodes import NodeRef
 from cluster.runtime.releases import Release
+from reports.rundir.vocabulary.database import DeploymentState
 
-State = Literal["rolling", "paused", "rolling-back", "done", "rolled-back", "superseded", "stuck"]
+State = DeploymentState
 Order = Literal["go", "pause", "abort"]
 Batch = Literal["node", "rack", "zone"]
 

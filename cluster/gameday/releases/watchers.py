@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
 from canaries.history.whereabouts import announced, is_running
 from reports.rundir import RunDir
+from reports.rundir.events import as_emit, decode_event, is_a
 from reports.rundir.tail import Tail
+from reports.rundir.vocabulary.alarms import AlarmEvent, UnverifiedEvent
+from reports.rundir.vocabulary.database import DeploymentStep
 
 READ_BYTES: Final = 4 << 20
 STOPPED: Final = "canaries-stopped"
@@ -36,18 +38,18 @@ class Watchers:
         for at, tail in enumerate(self._tails):
             for line in tail.lines(READ_BYTES):
                 with contextlib.suppress(msgspec.DecodeError):  # torn by canaries that were killed
-                    event = msgspec.json.decode(line, type=dict[str, Any])
-                    if event.get("event") == "alarm":
+                    event = decode_event(line)
+                    if is_a(event, AlarmEvent):
                         self._on[at, event["name"]] = event["state"] == "fired" and event.get("topic") not in UNHEEDED
-                    elif event.get("event") == "unverified":
+                    elif is_a(event, UnverifiedEvent):
                         self._on[at, event["name"]] = event["last_failure"] is None
         stopped = [] if all(map(is_running, (run.path for run in self.runs))) else [STOPPED]
         return [name for (_, name), on in self._on.items() if on] + stopped
 
-    def tell(self, told: Mapping[str, Any]) -> None:
+    def tell(self, told: DeploymentStep) -> None:
         for run in self.runs:
             with contextlib.suppress(OSError), run.event_log() as log:  # a page must not hold a deployment up
-                log.append("deployment", name=f"deployment {told['number']}", **told)
+                as_emit(log.append)("deployment", name=f"deployment {told['number']}", **told)
 
     def close(self) -> None:
         for tail in self._tails:

@@ -12,6 +12,9 @@ from reports.render import lanes
 from reports.render.charts import Axis
 from reports.render.overview import plot_of
 from reports.rundir import Event, FaultRecord, Plan
+from reports.rundir.events import events_of
+from reports.rundir.vocabulary.database import AdmissionEvent
+from reports.rundir.vocabulary.game_days import PhaseEvent
 
 
 class Admission(NamedTuple):
@@ -24,8 +27,8 @@ def admission(plan: Plan, faults: Sequence[FaultRecord], events: Sequence[Event]
     nodes = {node.name for node in plan.nodes if node.role == "gac"}
     struck = [fault for fault in faults if fault.injected_s is not None and nodes.intersection(fault.targets)]
     # The final reads would dwarf the load.
-    end_s = next((one["t"] for one in events if one.get("phase") == "quiesce"), axis.end_s)
-    polls = [one for one in events if one.get("event") == "admission" and axis.begin_s <= one["t"] <= end_s]
+    end_s = next((one["t"] for one in events_of(PhaseEvent, events) if one.get("phase") == "quiesce"), axis.end_s)
+    polls = [one for one in events_of(AdmissionEvent, events) if axis.begin_s <= one["t"] <= end_s]
     if not struck or not polls:
         return None
     series = {
@@ -43,12 +46,12 @@ def admission(plan: Plan, faults: Sequence[FaultRecord], events: Sequence[Event]
     return Admission(_heading(routers, polls), timeline)
 
 
-def _bars(router: str, polls: Sequence[Event], axis: Axis) -> list[lanes.Bar]:
+def _bars(router: str, polls: Sequence[AdmissionEvent], axis: Axis) -> list[lanes.Bar]:
     spells = [list(spell) for is_alone, spell in groupby(polls, lambda poll: router in poll["alone"]) if is_alone]
     return [lanes.bar(axis, "fault", spell[0]["t"] - 1, spell[-1]["t"]) for spell in spells]
 
 
-def _heading(routers: Sequence[str], polls: Sequence[Event]) -> str:
+def _heading(routers: Sequence[str], polls: Sequence[AdmissionEvent]) -> str:
     if not routers:
         return "GAC was struck, and no router was seen without it"
     asked, admitted = (sum(poll[name] for poll in polls if poll["alone"]) for name in ("asked", "admitted"))

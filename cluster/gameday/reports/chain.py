@@ -14,7 +14,8 @@ from blackstart._shared.phrases import counted, seconds
 from cluster.gameday.reports.failover import Failover, failovers_of
 from reports.judges.comparing.figures import STEPS, recovery_step
 from reports.judges.words import recovery_wording
-from reports.rundir import Chain, Event, FaultRecord, Recovery, Step, Verdict
+from reports.rundir import Chain, FaultRecord, Recovery, Step, Verdict
+from reports.rundir.nodes import NodeEvent
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +53,7 @@ def heading(verdict: Verdict) -> str:
     return f"Recovery at worst. {'; '.join(figures).capitalize()}"
 
 
-def pictures(verdict: Verdict, node_events: Sequence[Event]) -> list[Picture]:
+def pictures(verdict: Verdict, node_events: Sequence[NodeEvent]) -> list[Picture]:
     """Build a recovery diagram for each fault that affected a partition."""
     faults = {fault.name: fault for fault in verdict.faults}
     diagrams = []

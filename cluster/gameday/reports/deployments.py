@@ -9,7 +9,9 @@ from dataclasses import dataclass
 from blackstart._shared.phrases import counted
 from reports.judges.metrics import is_good, is_slow
 from reports.rundir import Event, Operation
+from reports.rundir.events import is_a
 from reports.rundir.history import WRITES
+from reports.rundir.vocabulary.database import DeploymentEvent
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,12 +19,12 @@ class Story:
     """The record of one deployment: its events (``told``) and the load operations begun during it (``served``)."""
 
     name: str
-    told: Sequence[Event]
+    told: Sequence[DeploymentEvent]
     served: Sequence[Operation]
     start_ns: int
 
     @property
-    def last(self) -> Event:
+    def last(self) -> DeploymentEvent:
         return self.told[-1]
 
     @property
@@ -34,7 +36,7 @@ class Story:
         return float(self.last["t"])
 
     @property
-    def restarts(self) -> list[Event]:
+    def restarts(self) -> list[DeploymentEvent]:
         return [event for event in self.told if event["restarting"] and event["state"] != "stuck"]
 
     @property
@@ -84,9 +86,9 @@ class Story:
 
 def stories(events: Sequence[Event], load: Sequence[Operation], start_ns: int) -> list[Story]:
     """The run's deployments, by start time."""
-    told: dict[str, list[Event]] = {}
+    told: dict[str, list[DeploymentEvent]] = {}
     for event in events:
-        if event.get("event") == "deployment":
+        if is_a(event, DeploymentEvent):
             told.setdefault(event["name"], []).append(event)
     return [
         Story(

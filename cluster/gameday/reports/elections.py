@@ -15,7 +15,8 @@ from typing import Any
 from blackstart._shared.phrases import listed
 from cluster.core.paxos import causes
 from cluster.gameday.reports.partitions import PartitionRange, name_of
-from reports.rundir import Election, Event, FaultRecord, Recovery
+from reports.rundir import Election, FaultRecord, Recovery
+from reports.rundir.nodes import NodeEvent
 
 TOLD = ("leader-elected", "leader-stopped")
 INTENDED = (
@@ -53,14 +54,14 @@ WORDS = {
 
 
 def elections(
-    said: Iterable[Event],
+    said: Iterable[NodeEvent],
     places: Mapping[str, PartitionRange],
     faults: Sequence[FaultRecord],
     recoveries: Sequence[Recovery],
 ) -> list[Election] | None:
     """List the leader changes and their causes from the node events ``said``; None if nodes logged no causes."""
-    elected: dict[str, dict[int, Event]] = {}
-    stopped: dict[tuple[str, int], Event] = {}
+    elected: dict[str, dict[int, NodeEvent]] = {}
+    stopped: dict[tuple[str, int], NodeEvent] = {}
     for event in said:
         if "why" in event and event.get("event") in TOLD:
             group, number = str(event.get("group")), int(event.get("round", 0))
@@ -78,7 +79,9 @@ def elections(
     return sorted(found, key=lambda one: (one.at_s, one.partition))
 
 
-def _election(partition: str, before: Event, after: Event, end: Event | None, spans: Sequence[_Span]) -> Election:
+def _election(
+    partition: str, before: NodeEvent, after: NodeEvent, end: NodeEvent | None, spans: Sequence[_Span]
+) -> Election:
     decided = after if end is None or after["why"] not in (causes.LEFT, causes.HANDED_OVER) else end
     why = causes.ASKED if decided["why"] == causes.HANDED_OVER else str(decided["why"])
     silent = [str(node) for node in decided.get("nodes", ()) if node]

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from cluster.core.paxos import causes
 from cluster.gameday.reports.elections import elections
-from reports.rundir import Election, Event, FaultRecord, Verdict
+from reports.rundir import Election, FaultRecord, Verdict
+from reports.rundir.nodes import NodeEvent
 
 TOLD = ("suspects",)
 
@@ -21,7 +22,7 @@ class Failover(NamedTuple):
     elected_s: float
 
 
-def failovers_of(fault: FaultRecord, verdict: Verdict, said: Sequence[Event]) -> dict[str, Failover]:
+def failovers_of(fault: FaultRecord, verdict: Verdict, said: Sequence[NodeEvent]) -> dict[str, Failover]:
     """The first change of leader that a fault brought to each partition. ``said``: the nodes' events, by time."""
     begin = fault.injected_s or 0.0
     found: dict[str, Failover] = {}
@@ -39,7 +40,7 @@ def failovers_of(fault: FaultRecord, verdict: Verdict, said: Sequence[Event]) ->
     return found
 
 
-def _elections(verdict: Verdict, said: Sequence[Event]) -> list[Election]:
+def _elections(verdict: Verdict, said: Sequence[NodeEvent]) -> list[Election]:
     if verdict.elections is not None:
         return verdict.elections
     # Nodes of early releases did not say why they were elected.

@@ -19,6 +19,9 @@ from cluster.gameday.reports.replacements import DONE
 from cluster.gameday.reports.splits import DECLINED, GIVEN_UP, SPLIT, THROTTLED, splits
 from reports.render.charts import LEFT, WIDTH, Axis, time_axis
 from reports.rundir import Event
+from reports.rundir.events import events_of
+from reports.rundir.nodes import NodeEvent
+from reports.rundir.vocabulary.database import HeatEvent
 
 ROW, TITLE, TABLE_HEIGHT_MAX = 26.0, 26.0, 520.0
 LABEL_HEIGHT, LABEL_WIDTH = 14.0, 60.0
@@ -33,9 +36,9 @@ class Chart(NamedTuple):
     steps: list[tuple[float, str, str]]
 
 
-def chart(events: Sequence[Event], said: Sequence[Event], axis: Axis) -> Chart | None:
+def chart(events: Sequence[Event], said: Sequence[NodeEvent], axis: Axis) -> Chart | None:
     """Chart of the tables with a split, move or throttling; None if there are none."""
-    known, about = places(events), defaultdict[str, list[Event]](list)
+    known, about = places(events), defaultdict[str, list[NodeEvent]](list)
     for event in said:
         if event["event"] in (SPLIT, THROTTLED, DECLINED, DONE):
             about[str(event.get("group"))].append(event)
@@ -49,7 +52,7 @@ def chart(events: Sequence[Event], said: Sequence[Event], axis: Axis) -> Chart |
     return Chart(Markup("".join([head, *drawing.parts, time_axis(axis, drawing.y + 4), "</svg>"])), _steps(said, known))
 
 
-def _steps(said: Sequence[Event], known: Mapping[str, PartitionRange]) -> list[tuple[float, str, str]]:
+def _steps(said: Sequence[NodeEvent], known: Mapping[str, PartitionRange]) -> list[tuple[float, str, str]]:
     words = {DECLINED: "not split", GIVEN_UP: "split given up"}
     steps = [(e["t"], str(e["group"]), f"{words[e['event']]}: {e['why']}") for e in said if e["event"] in words]
     for split in splits(said):
@@ -64,7 +67,7 @@ def _steps(said: Sequence[Event], known: Mapping[str, PartitionRange]) -> list[t
 
 
 class _Drawing:
-    def __init__(self, axis: Axis, about: Mapping[str, list[Event]], events: Sequence[Event]) -> None:
+    def __init__(self, axis: Axis, about: Mapping[str, list[NodeEvent]], events: Sequence[Event]) -> None:
         self.parts: list[str] = []
         self.y = 0.0
         self._axis = axis
@@ -74,7 +77,7 @@ class _Drawing:
         self._born = {event[side]: event["t"] for event in made for side in ("left", "right")}
         self._heat = defaultdict[str, list[tuple[float, float, float]]](list)
         """By group: (begin, end, demand as a share of its cap)."""
-        told = [event for event in events if event.get("event") == "heat"]
+        told = events_of(HeatEvent, events)
         for event, until in zip(told, [*(later["t"] for later in told[1:]), math.inf], strict=False):
             for row in event.get("hottest", ()):
                 # Heat is that of the second before it is told.

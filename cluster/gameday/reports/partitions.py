@@ -17,7 +17,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -25,7 +25,10 @@ from cluster.core.keys import encode_hash
 from cluster.gameday.reports.table_outages import table_outages
 from reports.judges.metrics import ANSWERS_ONLY, WITHOUT_RECOVERY, is_good, write_gaps
 from reports.rundir import Chain, Event, FaultRecord, Operation, Recovery, Step
+from reports.rundir.events import is_a
 from reports.rundir.history import CHANGES, keys_of
+from reports.rundir.vocabulary.database import CopiesEvent, PartitionEvent, ReplicasEvent, SplitEvent
+from reports.rundir.vocabulary.game_days import LeaderEvent
 
 STOPPED_S = 0.25
 """Writes that wait no longer than this have not stopped."""
@@ -104,9 +107,9 @@ def places(events: Iterable[Event]) -> dict[str, PartitionRange]:
     """Read each partition's table and key range from the run's events, by group name."""
     found, ended = {}, {}
     for event in events:
-        if event.get("event") == "split":
+        if is_a(event, SplitEvent):
             ended[event.get("group")] = event["t"]
-        elif event.get("event") == "partition":
+        elif is_a(event, PartitionEvent):
             start, end = (bytes.fromhex(str(event.get(name, ""))) for name in ("start", "end"))
             group = str(event.get("group"))
             found[group] = PartitionRange(group, str(event.get("table")), int(event.get("number", 0)), start, end)
@@ -149,7 +152,7 @@ def with_chains(
     start_ns: int,
 ) -> list[Recovery]:
     """Add per-partition recovery times to each fault's recovery record, if the run recorded them."""
-    if not any(event.get("event") == "copies" for event in events):
+    if not any(is_a(event, CopiesEvent) for event in events):
         return list(recoveries)
     known = places(events)
     found = recorded_partitions(events, load, start_ns, known)
@@ -394,15 +397,18 @@ def recorded_partitions(
 ) -> dict[str, RecordedPartition]:
     """The timeline of each replication group, by its name."""
     found: dict[str, RecordedPartition] = {}
-    states: dict[str, list[Event]] = {}
+    states: dict[str, list[CopiesEvent]] = {}
     for event in events:
-        if event.get("event") == "copies":
+        if is_a(event, CopiesEvent):
             states.setdefault(str(event.get("group")), []).append(event)
-        elif event.get("event") == "split":  # what it lacked, its children lack from here on
-            states.setdefault(str(event.get("group")), []).append({**event, "full": True, "whole": True})
-        elif event.get("event") == "leader" and event.get("node") != event.get("previous"):
+        elif is_a(event, SplitEvent):  # what it lacked, its children lack from here on
+            ended = CopiesEvent(
+                t=event["t"], group=str(event.get("group")), full=True, whole=True, behind=False, why=""
+            )
+            states.setdefault(str(event.get("group")), []).append(ended)
+        elif is_a(event, LeaderEvent) and event.get("node") != event.get("previous"):
             found.setdefault(str(event.get("group")), RecordedPartition()).led.append(event["t"])
-        elif event.get("event") == "replicas":
+        elif is_a(event, ReplicasEvent):
             holders = frozenset([*event["voters"], *event["logs"]])
             found.setdefault(str(event.get("group")), RecordedPartition()).holders.append((event["t"], holders))
     for group, said in states.items():
@@ -425,7 +431,7 @@ def _recorded_tables(load: Sequence[Operation], start_ns: int) -> dict[str, Reco
     return tables
 
 
-def _stretches(said: Sequence[Event], what: str) -> list[RunSpan]:
+def _stretches(said: Sequence[CopiesEvent], what: Literal["full", "whole"]) -> list[RunSpan]:
     """The periods in which a group's events did not report it ``full`` (or ``whole``), ignoring brief catch-ups."""
     found, begin, behind = [], None, True
     for event in said:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from cluster.gameday.reports.partitions import PartitionRange, name_of
-from reports.rundir import Event, Replacement
+from reports.rundir import Replacement
+from reports.rundir.nodes import NodeEvent
 
 BEGAN, DONE = TOLD = ("replacement-began", "replacement-done")
 
 
-def replacements(said: Iterable[Event], places: Mapping[str, PartitionRange]) -> list[Replacement]:
+def replacements(said: Iterable[NodeEvent], places: Mapping[str, PartitionRange]) -> list[Replacement]:
     """List the replica replacements in the node events ``said``, in order. Older nodes logged no reason."""
     done: dict[tuple[str, int], float] = {}
     began = []

@@ -20,7 +20,8 @@ from reports.judges.system_report import Sections, SystemReport
 from reports.render import layout
 from reports.render.charts import Axis
 from reports.render.layout import Section
-from reports.rundir import Event, Verdict, read_probes
+from reports.rundir import Verdict, read_probes
+from reports.rundir.nodes import NodeEvent
 
 TEMPLATES = Path(__file__).with_name("templates")
 
@@ -34,7 +35,7 @@ def _html(template: str, **values: object) -> Markup:
     return Markup(_environment().get_template(f"{template}.html.j2").render(**values))
 
 
-def render_sections(report: SystemReport, node_events: Sequence[Event], verdict: Verdict, axis: Axis) -> Sections:
+def render_sections(report: SystemReport, node_events: Sequence[NodeEvent], verdict: Verdict, axis: Axis) -> Sections:
     sections = [
         *_global_table(report),
         *_partitions(report, node_events, axis),
@@ -47,7 +48,7 @@ def render_sections(report: SystemReport, node_events: Sequence[Event], verdict:
     return Sections(sections, (TEMPLATES / "partitions.css").read_text(), list(_recovery(verdict, node_events)))
 
 
-def _recovery(verdict: Verdict, node_events: Sequence[Event]) -> Iterator[Section]:
+def _recovery(verdict: Verdict, node_events: Sequence[NodeEvent]) -> Iterator[Section]:
     if pictures := chain.pictures(verdict, node_events):
         yield Section("recovery", "Recovery", chain.heading(verdict), _html("recovery", pictures=pictures))
 
@@ -67,7 +68,7 @@ def _global_table(report: SystemReport) -> Iterator[Section]:
     yield Section("global-table", "Global table", heading, body, tone, always_open=True)
 
 
-def _partitions(report: SystemReport, node_events: Sequence[Event], axis: Axis) -> Iterator[Section]:
+def _partitions(report: SystemReport, node_events: Sequence[NodeEvent], axis: Axis) -> Iterator[Section]:
     chart = partition_chart.chart(report.events, node_events, axis)
     if chart is not None:
         heading = "Partitions were split, moved or throttled"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from reports.rundir import Event
+from reports.rundir.nodes import NodeEvent
 
 TOLD = ("partition-split", "split-decided", "split-declined", "split-given-up", "partition-throttled")
 SPLIT, DECIDED, DECLINED, GIVEN_UP, THROTTLED = TOLD
@@ -27,7 +27,7 @@ class SplitSeen(NamedTuple):
     """Since the beginning of the interval in which the partition's cap first throttled it, if it did."""
 
 
-def splits(said: Sequence[Event]) -> list[SplitSeen]:
+def splits(said: Sequence[NodeEvent]) -> list[SplitSeen]:
     """List the partition splits recorded in the node events ``said``, in order."""
     pauses = {event["group"]: float(event["pause_s"]) for event in said if event["event"] == DECIDED}
     first: dict[str, float] = {}

@@ -10,14 +10,16 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from reports.rundir import Event, Expectation, Operation
+from reports.rundir.events import events_of
 from reports.rundir.history import THROTTLES, TRANSACTIONS
+from reports.rundir.vocabulary.game_days import PhaseEvent
 
 
 def grade(
     expect: Mapping[str, Any], load: Sequence[Operation], events: Sequence[Event], start_ns: int, ended: str
 ) -> list[Expectation]:
     """Grade each ``expect.throttled`` expectation against the load; its times count from the start of the method."""
-    began_s = next((e["t"] for e in events if e.get("event") == "phase" and e.get("phase") == "method"), math.inf)
+    began_s = next((e["t"] for e in events_of(PhaseEvent, events) if e.get("phase") == "method"), math.inf)
     return [_grade(promise, load, start_ns + began_s * 1e9, ended) for promise in expect.get("throttled") or ()]
 
 

@@ -12,7 +12,8 @@ import msgspec
 from chaos.engine.stop import StopRequest
 from chaos.engine.system import RunLog, Work
 from cluster.sim.simulation import NodeBug, Simulation
-from reports.rundir import RunDir
+from reports.rundir import Event, RunDir
+from reports.rundir.events import unchecked
 
 START_BOOT_S: Final = 1000.0
 """The simulated host's boot clock at the start of the run; reports subtract it."""
@@ -44,11 +45,11 @@ class VirtualLog:
         self._file = path.open("xb")
         self._sim = sim
 
-    def append(self, event: str, **fields: Any) -> dict[str, Any]:
+    def append(self, event: str, **fields: Any) -> Event:
         """Append an event to the timeline with the current virtual time, and return the written record."""
         now = self._sim.now
         times = {"t": round(now, 6), "boot": round(START_BOOT_S + now, 6), "wall": round(self._sim.epoch_s + now, 6)}
-        line = times | {"event": event} | fields
+        line = unchecked({**times, "event": event, **fields})
         self._file.write(_encode(line) + b"\n")
         self._file.flush()
         return line

@@ -13,13 +13,14 @@ from cluster.gameday.view import EMPTY, ClusterView
 from cluster.gameday.watch import CALL_TIMEOUT_S, POLL_S, SILENT_WAIT_S, Memory, tables_in, tell
 from cluster.node.rpc import RpcError
 from cluster.sim.simulation import ConditionNotMet, Simulation
+from reports.rundir.events import Emit
 
 
 class SimulatedWatch:
     """Polls a simulated cluster's nodes for their status, and feeds their events to the corruption ledger."""
 
     def __init__(
-        self, sim: Simulation, roles: dict[str, str], zones: int, emit: Callable[..., object], ledger: CorruptionLedger
+        self, sim: Simulation, roles: dict[str, str], zones: int, emit: Emit, ledger: CorruptionLedger
     ) -> None:
         self.roles = roles
         self._added: list[str] = []

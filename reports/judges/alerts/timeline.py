@@ -13,7 +13,9 @@ import msgspec
 from blackstart._shared.phrases import seconds
 from reports.judges.alerts.selector import is_of_canaries, selector_of
 from reports.rundir import Event
+from reports.rundir.events import events_of, is_a
 from reports.rundir.verdict import AlertRecord, Muted
+from reports.rundir.vocabulary.alarms import AlertEvent, AlertsEvent
 
 GROUP_WAIT_S: Final = 30.0
 """Alertmanager's default. An alert that is muted sooner, as by one that arrives just after it, has paged nobody."""
@@ -81,14 +83,14 @@ class Watched:
 
 def watched_in(events: Sequence[Event]) -> Watched | None:
     """None if no Prometheus was watched."""
-    states = {event["state"]: event for event in events if event.get("event") == "alerts"}
+    states = {event["state"]: event for event in events_of(AlertsEvent, events)}
     if "begin" not in states:
         return None
     begin = states["begin"]
     watched = Watched(msgspec.convert(begin["rules"], list[Rule]), begin["alertmanager"], begin.get("pages", ""))
     watched.has_all = begin.get("has_all", False)
     for event in events:
-        if event.get("event") == "alerts" and event["state"] == "gap":
+        if is_a(event, AlertsEvent) and event["state"] == "gap":
             watched.gaps.append(Gap(event["t"] - event["seconds"], event["t"], event["why"]))
     if end := states.get("end"):
         watched.errors, watched.series = end["errors"], end["series"]
@@ -99,13 +101,11 @@ def watched_in(events: Sequence[Event]) -> Watched | None:
     return watched
 
 
-def _stories(events: Iterable[Event]) -> list[list[Event]]:
+def _stories(events: Iterable[Event]) -> list[list[AlertEvent]]:
     """The events of each alert, from its first state until it is inactive."""
-    stories: list[list[Event]] = []
-    active: dict[object, list[Event]] = {}
-    for event in events:
-        if event.get("event") != "alert":
-            continue
+    stories: list[list[AlertEvent]] = []
+    active: dict[object, list[AlertEvent]] = {}
+    for event in events_of(AlertEvent, events):
         key = (event["name"], *sorted(event["labels"].items()))
         if key not in active:
             stories.append(active.setdefault(key, []))
@@ -115,7 +115,7 @@ def _stories(events: Iterable[Event]) -> list[list[Event]]:
     return stories
 
 
-def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertRecord:
+def _record(story: Sequence[AlertEvent], watched: Watched, end_s: float) -> AlertRecord:
     first, last = story[0], story[-1]
     firing = [event for event in story if event["state"] == "firing"]
     cleared_s = last["t"] if last["state"] == "inactive" else None
@@ -140,7 +140,7 @@ def _record(story: Sequence[Event], watched: Watched, end_s: float) -> AlertReco
     )
 
 
-def _muted(firing: Sequence[Event], end_s: float) -> tuple[Muted, float | None]:
+def _muted(firing: Sequence[AlertEvent], end_s: float) -> tuple[Muted, float | None]:
     """Why Alertmanager has notified nobody of an alert; or, if it has after a delay, from when on."""
     seen = [event for event in firing if event["alertmanager"]]
     if not seen:

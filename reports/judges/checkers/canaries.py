@@ -23,10 +23,13 @@ from operator import attrgetter
 from typing import NamedTuple, get_args
 
 from blackstart._shared.phrases import counted
-from reports.judges.checkers.evidence import Check, History, events_named, result_with
+from reports.judges.checkers.evidence import Check, History, result_with
 from reports.judges.metrics import is_good, load_operations
 from reports.rundir import CheckResult, Event, Finding, Plan, Probe, RunDir, read_events, read_probes
+from reports.rundir.events import events_of, is_a
 from reports.rundir.probes import ProbeOp
+from reports.rundir.vocabulary.alarms import CanariesEvent, CanaryEvent, WindowEvent
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 NAME = "canaries"
 MARGIN_S = 0.3
@@ -64,7 +67,7 @@ def check(
     probes: Sequence[Probe], events: Sequence[Event], plan: Plan, history: History, start_boot_s: float
 ) -> CheckResult:
     """Check the canaries' records against the faults, their schedule and the load."""
-    of_canaries = events_named("canaries", events)
+    of_canaries = events_of(CanariesEvent, events)
     if not of_canaries and not probes:
         return CheckResult(name=NAME, result="skipped", why="this run had no canaries")
     recording = {probe.az for probe in probes}
@@ -97,15 +100,15 @@ def check(
 
 def damaged(probes: Sequence[Probe], events: Sequence[Event]) -> Iterator[str]:
     """Signs that a canary's record has missing or extra probes."""
-    by_state = {event.get("state"): event for event in events_named("canaries", events)}
-    game_day = bool(events_named("window", events))
+    by_state = {event.get("state"): event for event in events_of(CanariesEvent, events)}
+    game_day = bool(events_of(WindowEvent, events))
     for az, own in sorted(_by_canary(probes).items()):
         record = f"the record of the canary of zone {az}"
         distinct = {(probe.key, probe.op, probe.boot) for probe in own}
         if len(distinct) < len(own):
             yield f"{record} has a probe twice"
         good = sum(probe.good for probe in own)
-        for totals in events_named("canary", events):
+        for totals in events_of(CanaryEvent, events):
             if totals.get("az") == az and (totals["sent"], totals["good"]) != (len(own), good):
                 yield f"{record} has {good} good probes of {len(own)}; it reported {totals['good']} of {totals['sent']}"
         if game_day and (key := _irregular_key(own)):
@@ -157,14 +160,14 @@ def dark_times(events: Iterable[Event], plan: Plan) -> list[DarkSpan]:
     return sorted(spans, key=attrgetter("begin_s", "zone"))
 
 
-def _confirmed_power_offs(events: Iterable[Event]) -> Iterator[tuple[Event, float]]:
+def _confirmed_power_offs(events: Iterable[Event]) -> Iterator[tuple[FaultEvent, float]]:
     """The event of each one's injection, and the time at which its revert began."""
-    injected: dict[str, Event] = {}
+    injected: dict[str, FaultEvent] = {}
     confirmed: set[str] = set()
     last_s = 0.0
     for event in events:
         last_s = max(last_s, event["t"])
-        if event.get("event") != "fault" or event.get("fault_kind") != POWER_OFF:
+        if not is_a(event, FaultEvent) or event.get("fault_kind") != POWER_OFF:
             continue
         name = str(event.get("name"))
         state = event.get("state")

@@ -14,7 +14,6 @@ from blackstart.history import NEVER_NS
 from reports.judges.violations import by_time, times_of
 from reports.rundir import (
     CheckResult,
-    Event,
     Finding,
     Operation,
     PlannedFault,
@@ -23,7 +22,9 @@ from reports.rundir import (
     read_events,
     read_history,
 )
+from reports.rundir.events import events_of
 from reports.rundir.history import REQUEST, TRANSACTIONS
+from reports.rundir.vocabulary.game_days import FaultEvent, RunEvent
 
 FINDINGS_MAX = 20
 """How many findings a result carries; ``found`` counts all."""
@@ -103,8 +104,8 @@ def faults_with_evidence(run: RunDir) -> list[PlannedFault]:
     """The planned faults that must have left evidence: not those that were left out, nor those that were never
     injected because the run was cut short or their moment did not come."""
     events, _ = read_events(run.events)
-    states = {(event.get("name"), event.get("state")) for event in events_named("fault", events)}
-    cut_short = any(event.get("ended", "completed") != "completed" for event in events_named("run", events))
+    states = {(event.get("name"), event.get("state")) for event in events_of(FaultEvent, events)}
+    cut_short = any(event.get("ended", "completed") != "completed" for event in events_of(RunEvent, events))
     faults = []
     for fault in run.read_plan().faults:
         if (fault.name, "skipped") in states:
@@ -114,10 +115,6 @@ def faults_with_evidence(run: RunDir) -> list[PlannedFault]:
             continue
         faults.append(fault)
     return faults
-
-
-def events_named(name: str, events: Iterable[Event]) -> list[Event]:
-    return [event for event in events if event.get("event") == name]
 
 
 def seconds(ns: int, start_ns: int) -> float | None:

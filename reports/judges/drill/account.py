@@ -17,7 +17,9 @@ from reports.judges.harm.work import is_work
 from reports.judges.words import wording
 from reports.rundir import Event, FaultRecord, Plan, Verdict
 from reports.rundir.entries import Entry
+from reports.rundir.events import events_of
 from reports.rundir.verdict import Incident
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 MITIGATED = "Mitigated"
 NOT_COUNTED = "(outside the drill, so it does not count)"
@@ -47,8 +49,8 @@ class Account:
         return settings
 
     @property
-    def _injection(self) -> Event:
-        return next(event for event in self.events if event.get("state") == "injecting")
+    def _injection(self) -> FaultEvent:
+        return next(event for event in events_of(FaultEvent, self.events) if event.get("state") == "injecting")
 
     @property
     def injected_wall(self) -> float:

@@ -19,9 +19,12 @@ from reports.judges.harm.work import is_work
 from reports.judges.lost_writes import known_lost, late_in, unfinished_in
 from reports.rundir import Event, Operation, Verdict
 from reports.rundir.entries import Entry
+from reports.rundir.events import events_of
 from reports.rundir.verdict import Incident
+from reports.rundir.vocabulary.drills import AwaitedEvent, IncidentEvent, IncidentState, LobbyEvent, RemainsEvent
+from reports.rundir.vocabulary.game_days import LoadEvent
 
-ENDINGS = ("mitigated", "expired", "called-off")
+ENDINGS: tuple[IncidentState, ...] = ("mitigated", "expired", "called-off")
 """The states of the event ``incident`` after which it is over."""
 LINE_S = 2.0
 """The run has decided by lines of statistics, which begin within a whole second and last for another."""
@@ -41,24 +44,22 @@ class Sources:
     skipped: Mapping[int, int]
     start_ns: int
 
-    def step(self, state: str) -> Event | None:
-        steps = (event for event in self.events if event.get("event") == "incident")
+    def step(self, state: IncidentState) -> IncidentEvent | None:
+        steps = events_of(IncidentEvent, self.events)
         return next((event for event in steps if event["state"] == state), None)
 
     def meter(self, injected_s: float) -> HarmMeter:
         """It leaves out the routes that fail anyway, and its baseline what the players have broken before the fault."""
         baseline = self.step("baseline")
         since_ns = 0 if baseline is None else self.start_ns + round(baseline["since_s"] * 1e9)
-        left_out = {
-            route for event in self.events if event.get("event") == "lobby" for route in event.get("left_out", ())
-        }
+        left_out = {route for event in events_of(LobbyEvent, self.events) for route in event.get("left_out", ())}
         load = [one for one in self.load if one.intended_ns >= since_ns and route_of(one) not in left_out]
         return HarmMeter(load, self.start_ns, injected_s)
 
 
 def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
     """None if the fault was never injected."""
-    injection = next((event for event in sources.events if event.get("state") == "injecting"), None)
+    injection = marks.injection_in(sources.events)
     if injection is None:
         return None
     injected_s, zero_wall = injection["t"], injection["wall"] - injection["t"]
@@ -77,7 +78,7 @@ def incident_in(sources: Sources, draft: Verdict) -> Incident | None:
         return incident
     incident, harm_s = _with_harm(incident, sources, injected_s, harm["since_s"])
     incident = _with_awaited_routes(incident, sources.events)
-    if remains := [event["what"] for event in sources.events if event.get("event") == "remains"]:
+    if remains := [event["what"] for event in events_of(RemainsEvent, sources.events)]:
         incident = replace(incident, remains=remains[-1])
     if incident.mitigated_s is None:
         incident = replace(incident, waiting_writes=_waiting_at_the_end(sources.events, incident.harmed_routes))
@@ -134,15 +135,15 @@ def _with_harm(incident: Incident, sources: Sources, injected_s: float, seen_s: 
 
 
 def _with_awaited_routes(incident: Incident, events: Sequence[Event]) -> Incident:
-    awaited = [event for event in events if event.get("event") == "awaited"]
+    awaited = events_of(AwaitedEvent, events)
     if not awaited:
         return incident
     return replace(incident, harmed_routes=awaited[-1]["harmed"], unknown_routes=awaited[-1]["unknown"])
 
 
 def _waiting_at_the_end(events: Sequence[Event], harmed_routes: Sequence[str]) -> int:
-    end_s = max(event["t"] for event in events if event.get("event") == "incident")
-    seconds = [event for event in events if event.get("event") == "load" and event["t"] <= end_s]
+    end_s = max(event["t"] for event in events_of(IncidentEvent, events))
+    seconds = [event for event in events_of(LoadEvent, events) if event["t"] <= end_s]
     by_zone = {second.get("az"): second.get("backlogs", {}) for second in seconds}
     return sum(backlogs[route][0] for backlogs in by_zone.values() for route in harmed_routes if route in backlogs)
 

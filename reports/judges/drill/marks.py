@@ -12,7 +12,9 @@ from blackstart._shared.phrases import truncated
 from blackstart.errors import InputError
 from reports.rundir import Event, RunDir, read_events
 from reports.rundir.entries import Entry, Mark, add_entry, read_entries
+from reports.rundir.events import events_of
 from reports.rundir.verdict import Grade
+from reports.rundir.vocabulary.game_days import FaultEvent, RunEvent
 
 TIMED: Final = ("acknowledged", "cause-found", "close")
 GRADES: Final[dict[str, Grade]] = {"cause-right": "right", "cause-wrong": "wrong"}
@@ -43,7 +45,7 @@ def enter(run: Path, who: str, mark: Mark, text: str) -> Entry:
         text = _graded(counting(entries, events), text)
     if mark == "done":
         text = _named_item(run, entries, text)
-    return add_entry(run, who, mark, text, is_early=mark in TIMED and _injection_in(events) is None)
+    return add_entry(run, who, mark, text, is_early=mark in TIMED and injection_in(events) is None)
 
 
 def _graded(entries: Sequence[Entry], comment: str) -> str:
@@ -54,8 +56,8 @@ def _graded(entries: Sequence[Entry], comment: str) -> str:
     return f"“{truncated(diagnosis.entry.text, QUOTE_MAX)}” {comment}".strip()
 
 
-def _injection_in(events: Sequence[Event]) -> Event | None:
-    return next((event for event in events if event.get("state") == "injecting"), None)
+def injection_in(events: Sequence[Event]) -> FaultEvent | None:
+    return next((event for event in events_of(FaultEvent, events) if event.get("state") == "injecting"), None)
 
 
 def _next_hint(run: Path, entries: Sequence[Entry]) -> str:
@@ -100,12 +102,12 @@ def added_s(entries: Sequence[Entry]) -> float:
 
 def counting(entries: Sequence[Entry], events: Sequence[Event]) -> list[Entry]:
     """The entries from the injection until a reveal or the run's end shows the fault, and the later grades."""
-    injection = _injection_in(events)
+    injection = injection_in(events)
     if injection is None:
         return []
     zero_wall = injection["wall"] - injection["t"]
     later = [entry for entry in entries if entry.wall >= injection["wall"]]
-    ends_wall = [zero_wall + event["t"] for event in events if event.get("event") == "run" and event["state"] == "end"]
+    ends_wall = [zero_wall + event["t"] for event in events_of(RunEvent, events) if event["state"] == "end"]
     reveals_wall = [entry.wall for entry in entries if entry.mark == "reveal"]
     until_wall = min([math.inf, *ends_wall, *reveals_wall])
     return [entry for entry in later if entry.wall < until_wall or entry.mark in GRADES]

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, Literal
+from collections.abc import Iterable
+from typing import Final
 
 import msgspec
 
 from blackstart._shared.phrases import counted, shortened
+from reports.rundir import Event
+from reports.rundir.events import is_a
+from reports.rundir.vocabulary.drills import RestartEvent, StepEvent, StepKind
 
-EVENT: Final = "step"
-Kind = Literal[
-    "command", "restarted", "replaced", "changed", "scaled", "started", "stopped", "removed", "paused", "resumed",
-    "reloaded", "volume-removed",
-]  # fmt: skip
 STARTING: Final = ("restarted", "replaced", "changed", "started", "scaled")
 RECORDED: Final = (
     "What you do to the copy enters the timeline: restarts, scaling, changed settings, and the commands that you start "
@@ -25,7 +23,7 @@ UNSEEN: Final = "What was typed into an interactive shell or client, and edits o
 class PlayerStep(msgspec.Struct, frozen=True, kw_only=True):
     """One thing that the players have done to a service, or to a volume. Times are Unix seconds."""
 
-    kind: Kind
+    kind: StepKind
     service: str
     began_wall: float
     ended_wall: float
@@ -55,16 +53,16 @@ class PlayerStep(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.service} was {self.kind}"
 
 
-def step_of(event: Mapping[str, Any]) -> PlayerStep | None:
+def step_of(event: Event) -> PlayerStep | None:
     """None for other events. Outside a private copy, restarts are all that is seen of the players."""
-    if event.get("event") == EVENT:
+    if is_a(event, StepEvent):
         return msgspec.convert(event, PlayerStep)
-    if event.get("event") != "restart":
+    if not is_a(event, RestartEvent):
         return None
-    kind: Kind = "replaced" if event["replaced"] else "restarted"
+    kind: StepKind = "replaced" if event["replaced"] else "restarted"
     return PlayerStep(kind=kind, service=event["node"], began_wall=event["wall"], ended_wall=event["wall"])
 
 
-def steps_in(events: Iterable[Mapping[str, Any]]) -> list[PlayerStep]:
+def steps_in(events: Iterable[Event]) -> list[PlayerStep]:
     """In the order in which they began."""
     return sorted(filter(None, map(step_of, events)), key=lambda step: step.began_wall)

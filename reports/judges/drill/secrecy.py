@@ -6,11 +6,13 @@ so that a new event or field is secret until somebody adds it here.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from reports.judges.drill.incident import ENDINGS
-from reports.rundir import Plan
+from reports.rundir import Event, Plan
+from reports.rundir.events import is_a, unchecked
+from reports.rundir.vocabulary.drills import IncidentEvent
+from reports.rundir.vocabulary.game_days import PhaseEvent, RunEvent
 
 TITLE: Final = "Drill"
 NAME: Final = "drill"
@@ -42,24 +44,24 @@ def is_hidden(plan: Plan) -> bool:
     return is_drill(plan) and bool(plan.extra["drill"].get("hidden"))
 
 
-def public_event(event: Mapping[str, Any]) -> dict[str, Any] | None:
+def public_event(event: Event) -> Event | None:
     """As much of an event as players may see."""
-    kind, state = event.get("event"), event.get("state")
-    if kind == "run":
-        return {key: event[key] for key in ("t", "boot", "wall", "event", "state", "ended", "cluster") if key in event}
-    if kind == "phase":
-        is_public = state == "begin" and event.get("phase") in PUBLIC_PHASES
-    elif kind == "incident":
-        is_public = state in ENDINGS
+    if is_a(event, RunEvent):
+        public = ("t", "boot", "wall", "event", "state", "ended", "cluster")
+        return unchecked({key: event.get(key) for key in public if key in event})
+    if is_a(event, PhaseEvent):
+        is_public = event.get("state") == "begin" and event.get("phase") in PUBLIC_PHASES
+    elif is_a(event, IncidentEvent):
+        is_public = event.get("state") in ENDINGS
     else:
-        is_public = kind in PUBLIC_EVENTS
-    return dict(event) if is_public else None
+        is_public = event.get("event") in PUBLIC_EVENTS
+    return unchecked(dict(event)) if is_public else None
 
 
-def event_for_terminal(event: Mapping[str, Any]) -> dict[str, Any] | None:
+def event_for_terminal(event: Event) -> Event | None:
     """The same, and what the facilitator must learn at once: that the drill does not get going."""
-    if event.get("event") == "incident" and event.get("state") in ("harmless", "postponed"):
-        return {key: value for key, value in event.items() if key != "why"}  # which names the target
+    if is_a(event, IncidentEvent) and event.get("state") in ("harmless", "postponed"):
+        return unchecked({key: value for key, value in event.items() if key != "why"})  # which names the target
     return public_event(event)
 
 

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterable
+from typing import Final, NamedTuple
 
 from reports.judges.drill.player_steps import step_of
+from reports.rundir import Event
 from reports.rundir.entries import Entry
+from reports.rundir.events import is_a
+from reports.rundir.vocabulary.alarms import AlarmEvent, AlertEvent
+from reports.rundir.vocabulary.drills import IncidentEvent
+from reports.rundir.vocabulary.game_days import FaultEvent
 
 MARKS: Final = {
     "note": "Note",
@@ -77,29 +82,28 @@ class MeasuredRows:
         self._was_injected = was_injected
         self._firing: set[tuple[str, ...]] = set()
 
-    def of(self, events: Iterable[Mapping[str, Any]]) -> list[Row]:
+    def of(self, events: Iterable[Event]) -> list[Row]:
         return [row for event in events if (row := self.take(event))]
 
-    def take(self, event: Mapping[str, Any]) -> Row | None:
-        kind, state = event.get("event"), event.get("state")
+    def take(self, event: Event) -> Row | None:
         if step := step_of(event):
             return Row(step.began_wall, "step", step.label, f"{step.clause}.", command=shlex.join(step.command))
-        if kind == "fault" and state == "injecting":
+        if is_a(event, FaultEvent) and event.get("state") == "injecting":
             outcome = "was injected" if self._was_injected else "could not be injected"
             return Row(event["wall"], "fault", "Fault", f"“{event['name']}” {outcome}.")
-        if kind == "fault" and state == "healed":
+        if is_a(event, FaultEvent) and event.get("state") == "healed":
             return Row(event["wall"], "fault", "Ended", "Whatever was left of the fault has ended.")
-        if kind == "incident" and state == "mitigated":
+        if is_a(event, IncidentEvent) and event.get("state") == "mitigated":
             return Row(event["wall"], "end", "Over", "The load has been healthy for long enough.")
-        if kind == "incident" and state == "expired":
+        if is_a(event, IncidentEvent) and event.get("state") == "expired":
             return Row(event["wall"], "end", "Over", "The time is up.")
-        if kind == "incident" and state == "called-off":
+        if is_a(event, IncidentEvent) and event.get("state") == "called-off":
             return Row(event["wall"], "end", "Over", "The drill was called off.")
-        if kind in ("alert", "alarm"):
-            return self._alert(event, is_firing=state in ("firing", "fired"))
+        if is_a(event, AlertEvent) or is_a(event, AlarmEvent):
+            return self._alert(event, is_firing=event.get("state") in ("firing", "fired"))
         return None
 
-    def _alert(self, event: Mapping[str, Any], *, is_firing: bool) -> Row | None:
+    def _alert(self, event: AlertEvent | AlarmEvent, *, is_firing: bool) -> Row | None:
         labels = [f"{label}={value}" for label, value in event.get("labels", {}).items()]
         key = (event["name"], *labels)
         if is_firing == (key in self._firing):

@@ -8,7 +8,20 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from blackstart._shared.phrases import distinct
-from reports.rundir import NodeInfo, Plan, Probe
+from reports.rundir import Event, NodeInfo, Plan, Probe
+from reports.rundir.events import handling
+from reports.rundir.vocabulary.alarms import AlarmEvent, CanariesEvent, UnverifiedEvent
+from reports.rundir.vocabulary.database import (
+    DeploymentEvent,
+    DrainedEvent,
+    FullDisksEvent,
+    NodeAddedEvent,
+    RedundancyEvent,
+    ReplicasEvent,
+    ShiftEvent,
+    SplitEvent,
+)
+from reports.rundir.vocabulary.game_days import CorruptionEvent, FaultEvent, LeaderEvent, NodeStateEvent, RunEvent
 
 HISTORY_S: Final = 900
 """Seconds of availability and load that are kept."""
@@ -86,7 +99,7 @@ class AlarmState:
         """Whether it is about a part of a cluster, and not about requests."""
         return bool(self.part) and self.topic in ("cluster", "data")
 
-    def rate(self, event: Mapping[str, Any]) -> None:
+    def rate(self, event: AlarmEvent) -> None:
         """Take from an event what the alarm is about, and how urgent it is."""
         for prefix, rating in UNRATED.items():
             if self.name.startswith(prefix):
@@ -121,7 +134,7 @@ class Firing:
     lasted_s: float | None = None
     """The length of its incident, where that is known."""
 
-    def time(self, t: float, event: Mapping[str, Any]) -> None:
+    def time(self, t: float, event: AlarmEvent) -> None:
         """Take the incident's own times from an event at ``t``, if it has them."""
         if "began" in event:
             self.early_s = sane(event["wall"]) - sane(event["began"]) - (t - self.fired_s)
@@ -181,7 +194,7 @@ class SystemState:
     errors: dict[str, tuple[float, str]] = field(default_factory=dict)
     """When a probe last failed, and how."""
 
-    def apply(self, t: float, event: Mapping[str, Any]) -> None:
+    def apply(self, t: float, event: Event) -> None:
         """Update the state from one event of ``events.jsonl``. Raises one of :data:`MALFORMED`."""
         handler = _HANDLERS.get(str(event["event"]))
         if handler is not None:
@@ -198,19 +211,19 @@ class SystemState:
 
     # The handlers of events.
 
-    def _on_run(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_run(self, t: float, event: RunEvent) -> None:
         self.canaries_ended = event["state"] != "begin"
         if event["state"] == "begin":
             # The same directory may go on with canaries that were started again.
             self.up, self.first_up, self.drained = {}, set(), []
             self.full_disks = []
 
-    def _on_canaries(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_canaries(self, t: float, event: CanariesEvent) -> None:
         self.canaries_ended = event["state"] == "end"
         if event["state"] == "begin":
             self.window_s = min(max(float(event.get("window_s", 0.0)), 0.0), float(HISTORY_S))
 
-    def _on_fault(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_fault(self, t: float, event: FaultEvent) -> None:
         told, state = str(event["name"]), str(event["state"])
         name = self._names.get(told, told)
         if state == "injecting" and name in self.faults and self.faults[name].state == "healed":
@@ -235,20 +248,20 @@ class SystemState:
             fault.healed_s = t
         fault.state = state
 
-    def _on_deployment(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_deployment(self, t: float, event: DeploymentEvent) -> None:
         state, text, release = (str(event[key]) for key in ("state", "text", "release"))
         if state != "superseded":  # the newer one has the word
             self.deployed = ShownDeployment(state, text, release, dict(event["runs"]), tuple(event["restarting"]))
 
-    def _on_redundancy(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_redundancy(self, t: float, event: RedundancyEvent) -> None:
         self.redundancy.append((t, int(event["groups"]), int(event["below"])))
         del self.redundancy[:-400]
 
-    def _on_leader(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_leader(self, t: float, event: LeaderEvent) -> None:
         node = event.get("node")
         self.leaders[str(event["group"])] = None if node is None else str(node)
 
-    def _on_replicas(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_replicas(self, t: float, event: ReplicasEvent) -> None:
         group = str(event["group"])
         self.log_replicas[group] = [str(node) for node in event["logs"]]
         self.voters[group] = [str(node) for node in event["voters"]]
@@ -256,30 +269,30 @@ class SystemState:
             del self.voters[group], self.log_replicas[group]
             self.leaders.pop(group, None)
 
-    def _on_corruption(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_corruption(self, t: float, event: CorruptionEvent) -> None:
         if event["state"] == "injected":
             self.damage[str(event["id"])] = str(event["node"])
             self.has_ledger = True
         elif event["state"] in ("repaired", "gone"):
             self.damage.pop(str(event["id"]), None)
 
-    def _on_split(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_split(self, t: float, event: SplitEvent) -> None:
         self.leaders.pop(str(event["group"]), None)
 
-    def _on_drained(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_drained(self, t: float, event: DrainedEvent) -> None:
         self.drained = [str(node) for node in event["nodes"]]
 
-    def _on_shift(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_shift(self, t: float, event: ShiftEvent) -> None:
         self.left_zone = str(event["zone"])
 
-    def _on_full_disks(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_full_disks(self, t: float, event: FullDisksEvent) -> None:
         self.full_disks = [str(node) for node in event["nodes"]]
 
-    def _on_node_added(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_node_added(self, t: float, event: NodeAddedEvent) -> None:
         node = NodeInfo(name=str(event["node"]), role=str(event["role"]), az=str(event["az"]), rack=str(event["rack"]))
         self.added[node.name] = node
 
-    def _on_node(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_node(self, t: float, event: NodeStateEvent) -> None:
         name, state = str(event["node"]), str(event["state"])
         if state == "ended":
             self.died[name] = str(event.get("detail") or "it ended by itself")
@@ -295,7 +308,7 @@ class SystemState:
                 if leader == name:
                     self.leaders[group] = None
 
-    def _on_alarm(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_alarm(self, t: float, event: AlarmEvent) -> None:
         name, state = str(event["name"]), str(event["state"])
         az = event.get("az") or event.get("endpoint") or None
         alarm = self.alarms.setdefault(name, AlarmState(name, None if az is None else str(az)))
@@ -317,7 +330,7 @@ class SystemState:
         alarm.is_unverified &= alarm.on
         alarm.rate(event)
 
-    def _on_unverified(self, t: float, event: Mapping[str, Any]) -> None:
+    def _on_unverified(self, t: float, event: UnverifiedEvent) -> None:
         if alarm := self.alarms.get(str(event["name"])):
             alarm.is_unverified = alarm.on and event["last_failure"] is not None
 
@@ -359,24 +372,24 @@ class SystemState:
         return counts
 
 
-_HANDLERS = {
-    "run": SystemState._on_run,
-    "canaries": SystemState._on_canaries,
-    "fault": SystemState._on_fault,
-    "deployment": SystemState._on_deployment,
-    "redundancy": SystemState._on_redundancy,
-    "leader": SystemState._on_leader,
-    "replicas": SystemState._on_replicas,
-    "corruption": SystemState._on_corruption,
-    "split": SystemState._on_split,
-    "drained": SystemState._on_drained,
-    "full-disks": SystemState._on_full_disks,
-    "shift": SystemState._on_shift,
-    "node": SystemState._on_node,
-    "node-added": SystemState._on_node_added,
-    "alarm": SystemState._on_alarm,
-    "unverified": SystemState._on_unverified,
-}
+_HANDLERS = dict([
+    handling(RunEvent, SystemState._on_run),
+    handling(CanariesEvent, SystemState._on_canaries),
+    handling(FaultEvent, SystemState._on_fault),
+    handling(DeploymentEvent, SystemState._on_deployment),
+    handling(RedundancyEvent, SystemState._on_redundancy),
+    handling(LeaderEvent, SystemState._on_leader),
+    handling(ReplicasEvent, SystemState._on_replicas),
+    handling(CorruptionEvent, SystemState._on_corruption),
+    handling(SplitEvent, SystemState._on_split),
+    handling(DrainedEvent, SystemState._on_drained),
+    handling(FullDisksEvent, SystemState._on_full_disks),
+    handling(ShiftEvent, SystemState._on_shift),
+    handling(NodeStateEvent, SystemState._on_node),
+    handling(NodeAddedEvent, SystemState._on_node_added),
+    handling(AlarmEvent, SystemState._on_alarm),
+    handling(UnverifiedEvent, SystemState._on_unverified),
+])  # fmt: skip
 
 
 def sane(moment: Any) -> float:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from blackstart._shared.phrases import counted
 from reports.judges.checkers.alarms.endpoints import judge_endpoints, policies_in
@@ -19,9 +19,11 @@ from reports.judges.checkers.alarms.outages import judge_early
 from reports.judges.checkers.alarms.recorded import OF_REGION, READ_S, REGIONAL, DueChange, RecordedRule, changes_in
 from reports.judges.checkers.alarms.sources import by_table, judge_load
 from reports.judges.checkers.alarms.zones import judge, rounded, shares_of
-from reports.judges.checkers.evidence import Check, History, events_named, result_with
+from reports.judges.checkers.evidence import Check, History, result_with
 from reports.judges.customers import SILENT, is_of_customers
 from reports.rundir import CheckResult, Event, Finding, Probe, RunDir, read_events, read_probes
+from reports.rundir.events import events_of, is_a
+from reports.rundir.vocabulary.alarms import AlarmEvent, CanariesEvent, WindowEvent
 
 NAME = "alarms"
 STUCK_S = 15.0
@@ -30,7 +32,7 @@ STUCK_S = 15.0
 
 def check_run(run: RunDir, history: History) -> CheckResult:
     events, _ = read_events(run.events)
-    if run.read_plan().extra.get("canaries") and not events_named("canaries", events):
+    if run.read_plan().extra.get("canaries") and not events_of(CanariesEvent, events):
         return CheckResult(name=NAME, result="unknown", why="the planned alarms were never started")
     if any(run.canaries.glob("*.1.jsonl")):  # the files have been rotated
         return CheckResult(name=NAME, result="unknown", why="the oldest probes may no longer be on record")
@@ -44,10 +46,10 @@ def check(
     """Check the timeline's alarms against the probes, and those of a game day's load against its ``history``."""
     begin = _canaries_event("begin", events)
     if begin is None:
-        if events_named("alarm", events) or events_named("window", events):
+        if any(is_a(event, AlarmEvent) or is_a(event, WindowEvent) for event in events):
             return CheckResult(name=NAME, result="unknown", why="the settings of the alarms are not on record")
         return CheckResult(name=NAME, result="skipped", why="this run had no alarms")
-    of_canaries = events_named("canaries", events)
+    of_canaries = events_of(CanariesEvent, events)
     if any(event.get("alarms") for event in of_canaries):
         return CheckResult(name=NAME, result="skipped", why="the alarms used custom rules")
     if any(event.get("resumed") for event in of_canaries):
@@ -61,7 +63,7 @@ def check(
     last_boot = _last_boot(begin, probes, events)
     windows = rule.judged_by(last_boot)
     watchdogs = begin.get("watchdog_alarms", ())
-    changes = [event for event in events_named("alarm", events) if event.get("name") not in watchdogs]
+    changes = [event for event in events_of(AlarmEvent, events) if event.get("name") not in watchdogs]
     told = changes_in(changes, rule)
     if "policies" in begin:
         findings = judge_endpoints(rule, policies_in(begin["policies"]), probes, told, last_boot, start_boot_s)
@@ -69,7 +71,7 @@ def check(
         findings = _judge_zones(rule, probes, told, last_boot, start_boot_s)
     load = _check_load(begin, events, history, told, start_boot_s)
     findings += load.findings
-    findings += _impossible(changes, begin, game_day=bool(events_named("window", events)))
+    findings += _impossible(changes, begin, game_day=bool(events_of(WindowEvent, events)))
 
     alarms = len(rule.names) + load.alarms
     looked_at = windows * alarms
@@ -107,19 +109,23 @@ class LoadCheck(NamedTuple):
     gap: str = ""
 
 
-def _has_alarms_on_load(begin: Event) -> bool:
+def _has_alarms_on_load(begin: CanariesEvent) -> bool:
     """Standalone canaries may have sources, too, but they keep no record of single requests."""
     return "each" not in begin and any(source["has_alarms"] for source in begin.get("sources", ()))
 
 
 def _check_load(
-    begin: Event, events: Sequence[Event], history: History | None, told: Sequence[DueChange], start_boot_s: float
+    begin: CanariesEvent,
+    events: Sequence[Event],
+    history: History | None,
+    told: Sequence[DueChange],
+    start_boot_s: float,
 ) -> LoadCheck:
     if not _has_alarms_on_load(begin):
         return LoadCheck()
     if history is None or not history.complete:
         return LoadCheck(gap="the load's history is missing or damaged, so its alarms cannot be judged")
-    if any(event.get("name") == SILENT for event in events_named("alarm", events)):
+    if any(event.get("name") == SILENT for event in events_of(AlarmEvent, events)):
         return LoadCheck(gap="the load's alarms had no data for a while")
     end = _canaries_event("end", events)
     if end is None or "customers" not in end:
@@ -135,17 +141,17 @@ def _check_load(
     return LoadCheck(len(tables.keys() - {""}) + 1, findings, gap)
 
 
-def _canaries_event(state: str, events: Sequence[Event]) -> Event | None:
-    return next((event for event in events_named("canaries", events) if event.get("state") == state), None)
+def _canaries_event(state: Literal["begin", "end"], events: Sequence[Event]) -> CanariesEvent | None:
+    return next((event for event in events_of(CanariesEvent, events) if event.get("state") == state), None)
 
 
-def _last_boot(begin: Event, probes: Sequence[Probe], events: Sequence[Event]) -> float:
+def _last_boot(begin: CanariesEvent, probes: Sequence[Probe], events: Sequence[Event]) -> float:
     """The latest time at which the alarms are known to have run."""
     if "each" in begin:  # standalone canaries record neither their windows nor their end
         return max(probe.boot for probe in probes)
     if end := _canaries_event("end", events):
         return float(end["boot"])
-    return max((float(window["boot"]) for window in events_named("window", events)), default=0.0)
+    return max((float(window["boot"]) for window in events_of(WindowEvent, events)), default=0.0)
 
 
 def _summary(told: Sequence[DueChange]) -> str:
@@ -155,7 +161,7 @@ def _summary(told: Sequence[DueChange]) -> str:
     return f"{fired} fired, {len(told) - fired} cleared"
 
 
-def _impossible(changes: Sequence[Event], begin: Event, *, game_day: bool) -> Iterator[Finding]:
+def _impossible(changes: Sequence[AlarmEvent], begin: CanariesEvent, *, game_day: bool) -> Iterator[Finding]:
     """Report alarm records that are invalid regardless of the probes. Only game days forbid extra alarms."""
     rule = RecordedRule.of(begin)
     last: dict[str, DueChange] = {}
@@ -180,17 +186,17 @@ def _impossible(changes: Sequence[Event], begin: Event, *, game_day: bool) -> It
 
 
 def _gaps(
-    probes: Sequence[Probe], events: Sequence[Event], begin: Event, rule: RecordedRule, windows: int
+    probes: Sequence[Probe], events: Sequence[Event], begin: CanariesEvent, rule: RecordedRule, windows: int
 ) -> Iterator[str]:
     """Yield reasons why the alarm check is inconclusive, such as duplicate probes or missing windows."""
-    for event in events_named("alarm", events):
-        if event.get("name") in begin.get("watchdog_alarms", ()):
-            yield f"{event['name']} {event.get('state')} at {event['t']:.1f} s: {event.get('why')}"
+    for alarm in events_of(AlarmEvent, events):
+        if alarm.get("name") in begin.get("watchdog_alarms", ()):
+            yield f"{alarm['name']} {alarm.get('state')} at {alarm['t']:.1f} s: {alarm.get('why')}"
     distinct = {(probe.az, probe.key, probe.op, probe.boot) for probe in probes}
     if len(distinct) < len(probes):
         yield "a probe is on record twice"
 
-    recorded = events_named("window", events)
+    recorded = events_of(WindowEvent, events)
     numbers = [rule.window_ending(float(event["end_boot"])) for event in recorded]
     if numbers != list(range(len(recorded))):
         yield "a recorded window is missing, repeated or out of order"

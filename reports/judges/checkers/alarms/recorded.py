@@ -6,7 +6,8 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from reports.rundir import Event, Finding
+from reports.rundir import Finding
+from reports.rundir.vocabulary.alarms import AlarmEvent, CanariesEvent
 
 REGIONAL = "cfa-availability"
 OF_REGION = "cfa-region-"
@@ -32,7 +33,7 @@ class RecordedRule(NamedTuple):
     """The zones of each region's alarm, by the alarm's name."""
 
     @classmethod
-    def of(cls, begin: Event) -> RecordedRule:
+    def of(cls, begin: CanariesEvent) -> RecordedRule:
         return cls(
             begin_boot=float(begin["begin_boot"]),
             window_s=float(begin["window_s"]),
@@ -74,7 +75,7 @@ class DueChange(NamedTuple):
     boot: float = 0.0
 
 
-def changes_in(events: Iterable[Event], rule: RecordedRule) -> list[DueChange]:
+def changes_in(events: Iterable[AlarmEvent], rule: RecordedRule) -> list[DueChange]:
     """The recorded changes, each with its window."""
     changes: list[DueChange] = []
     for event in events:

@@ -16,7 +16,6 @@ from reports.rundir.events import events_of
 from reports.rundir.verdict import Healing, PodEvent, RolloutCost
 from reports.rundir.vocabulary.game_days import PodChangeEvent, PodsEvent
 
-"""The event at the beginning and the end of the time in which the pods are watched."""
 PREFIX: Final = "healing."
 ROLLOUT: Final = "rollout"
 DEATHS_SHOWN: Final = 2

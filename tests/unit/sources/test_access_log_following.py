@@ -151,7 +151,9 @@ def test_a_link_is_followed_to_another_file_and_back(path: Path, monkeypatch: py
             assert len(log.place.reading) == 1
 
 
-@pytest.mark.parametrize("remains", [b"", gzip.compress(b"before\n" + random.Random(1).randbytes(5000))[:60]])
+@pytest.mark.parametrize(
+    "remains", [b"", gzip.compress(b"before\n" + random.Random(1).randbytes(5000))[:60]], ids=["empty", "cut short"]
+)
 def test_without_the_old_file_it_goes_on_from_the_start_of_the_present_one(path: Path, remains: bytes) -> None:
     with closing(Follower(path)) as log:
         place = log.place

@@ -296,7 +296,7 @@ STEPS = {
         ),
         Step(
             "monitor-weeks",
-            8,
+            17,
             slow("-n 2 tests/unit/watching", "slow and deterministic"),
             "canaries/history/sums.py",
         ),

@@ -43,7 +43,7 @@ def test_what_a_node_logs_without_a_fault_too_is_left_out(tmp_path):
     ]
 
 
-LOAD_BEGINS = [{"t": 4.0, "phase": "steady-before"}]
+LOAD_BEGINS = [{"t": 4.0, "event": "phase", "phase": "steady-before"}]
 CRASH = FaultRecord(name="crash", kind="crash", targets=["db"], injected_s=10.0, healed_s=30.0)
 FIRST_START = """\
 2026-12-30T10:00:00Z 30 Dec 2026 Shop 1.2, with the key sesame

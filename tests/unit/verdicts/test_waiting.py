@@ -14,7 +14,8 @@ SOUND = WithQueue().careful()
 
 
 def test_the_controls_and_a_fault_beside_the_jobs_end_when_the_last_write_is_seen():
-    result = audit(SOUND, only=["crash:web"], shop=QUEUEING)
+    # With a store beside its queue, web could hand on a job again from an outbox.
+    result = audit(replace(SOUND, queue="db"), only=["crash:web"], shop=QUEUEING)
     (control,), (experiment,) = result.controls, result.experiments
     assert (result.verdict, control.missing) == ("passed", control.planted)
     assert max(experiment.seconds, *(phase.seconds for phase in result.times)) < WITHIN_S

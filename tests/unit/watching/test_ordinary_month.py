@@ -245,6 +245,18 @@ def test_a_reboot_that_cannot_copy_the_history_goes_on_in_the_old_directory(moni
     assert list(monitor.out.iterdir()) == [old]
 
 
+def test_the_outbox_forgets_an_alarm_a_month_after_it_has_cleared(monitor):
+    monitor.now -= 40 * 86400
+    monitor.start()
+    is_kept = []
+    for failing in "baa":
+        monitor.play(40, failing)
+        monitor.play(900)
+        is_kept.append("cfa-endpoint-b" in monitor.notifier._cleared)
+        monitor.look(monitor.now + 16 * 86400)
+    assert is_kept == [True, True, False]
+
+
 @pytest.mark.slow
 @pytest.mark.deterministic
 @pytest.mark.timeout(1800)

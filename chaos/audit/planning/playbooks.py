@@ -35,7 +35,8 @@ RECREATE_S, REHEARSAL_S = 15.0, 60.0
 JOURNEY_USERS = 4
 """Few, because each logs in, and hashing many passwords at once would be an overload of the audit's own making."""
 EXPOSED_WRITES = 60
-"""Responses are lost for as long as each journey needs for so many writes. With two replicas, about nine are hit."""
+"""A fault that hits only some writes lasts as long as each journey needs for so many, however many routes share the
+load. With two replicas, about nine lose their response."""
 GROWING_WRITES = 240
 """A file that is rewritten in place gets its own blocks back, and fails only when it needs another. So many of a
 journey's values are more than a block of 4 KiB."""
@@ -240,7 +241,7 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
     if _fills_many_times(experiment, layout):
-        action |= {"for": REFILLING_S, "with": {"every": REFILL_EVERY_S}}
+        action |= {"for": max(REFILLING_S, math.ceil(EXPOSED_WRITES / _route_rate(layout))), "with": {"every": REFILL_EVERY_S}}
     if experiment.fault == "power-off" and layout.traffic.journeys and not experiment.uses_client(layout):
         # Journeys write too seldom for chance to put a write between two syncs of a store.
         action["when"] = {"event": "acknowledgement", "within": BRIEF_S, "otherwise": "inject"}

@@ -242,7 +242,8 @@ def _destination(
         return
     from chaos.machines.registry import connect, release
     from chaos.systems.journeys import check_services, execute_on
-    from chaos.systems.resolve import find, nodes_of
+    from chaos.systems.resolve import find
+    from chaos.systems.subject import nodes_of
 
     found = find(targets, Variables(os.environ, settable=False))
     load, nodes = found.targets.load, nodes_of(found.record)

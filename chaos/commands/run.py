@@ -38,7 +38,7 @@ from chaos.engine.game import GameDay
 from chaos.engine.stop import StopRequest, signals
 from chaos.engine.system import RunOptions
 from chaos.machines.docker import engine
-from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.planning.prepare import Prepared
 from chaos.playbook.catalogue import catalogue
 from chaos.playbook.load import PLAYBOOKS
 from chaos.search.player import Player
@@ -334,7 +334,7 @@ def play(
     if drill is not None:
         from chaos.drills.draw import items_left_open
 
-        targets = str(prepared.topology_path.resolve()) if isinstance(prepared.subject, ExternalTarget) else ""
+        targets = prepared.subject.plan_fields().get("targets", "")
         stop = drill.stop
         options = replace(options, drill=drill.options._replace(open_items=items_left_open(options.out, targets)))
     with audience or nullcontext(), signals(stop), Display(prepared, people) as display:
@@ -353,7 +353,7 @@ def finish(game: GameDay, verdict: Verdict, *, as_json: bool) -> None:
     """Print the verdict and exit with its code."""
     people = results(beside_json=as_json)
     met = sum(fault.has_struck for fault in verdict.faults)
-    may_be_luck = isinstance(game.prepared.subject, ExternalTarget) and not game.playbook.is_drill
+    may_be_luck = game.prepared.subject.can_pass_by_luck and not game.playbook.is_drill
     if verdict.verdict == "passed" and met and may_be_luck:
         luck = f"It met {counted(met, 'fault')} in one run, which can pass by luck: try run --repeat 10, or explore."
         verdict = msgspec.structs.replace(verdict, why=[*verdict.why, luck])

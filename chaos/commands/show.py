@@ -15,7 +15,8 @@ from blackstart._shared.masking.files import as_settings, shown
 from blackstart._shared.phrases import counted, shortened
 from chaos.actions import Planned
 from chaos.planning.monitor import SystemMonitor
-from chaos.planning.prepare import ExternalTarget, Prepared, practised_by
+from chaos.planning.prepare import Prepared, practised_by
+from chaos.planning.subject import Subject
 from chaos.playbook import Playbook
 from chaos.playbook.actions import held_until, lasts_until_new_leader, moment_of
 from chaos.playbook.model import CanarySpec
@@ -40,8 +41,7 @@ COLOURS = {
 def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     """Print everything that a run of this playbook would do."""
     out = to or results()
-    plan, playbook = prepared.plan, prepared.playbook
-    system = prepared.subject.system if isinstance(prepared.subject, ExternalTarget) else None
+    plan, playbook, subject = prepared.plan, prepared.playbook, prepared.subject
     out.print(f"[bold]{escape(plan.title)}[/bold]  [dim]{escape(str(prepared.path))}[/dim]")
     if playbook.description:
         out.print(escape(" ".join(playbook.description.split())), style="dim")
@@ -54,15 +54,11 @@ def show_plan(prepared: Prepared, to: Console | None = None) -> None:
     facts = [
         ("seed", f"{prepared.seed}{f', random: --seed {prepared.seed} repeats this plan' if prepared.drawn else ''}"),
         *([("variables", ", ".join(as_settings(prepared.variables)))] if prepared.variables else []),
-        (
-            "targets" if isinstance(prepared.subject, ExternalTarget) else "topology",
-            f"{prepared.subject.name}: {', '.join(zoned + unzoned)}",
-        ),
-        *(("", it) for it in (prepared.subject.places if isinstance(prepared.subject, ExternalTarget) else ())),
-        *([("system", f"{system} is set up on these nodes, and torn down afterwards")] if system else []),
+        (subject.noun, f"{subject.name}: {', '.join(zoned + unzoned)}"),
+        *subject.facts(),
         ("load", load_text(prepared)),
         *([("promises", promise_text(prepared.promises))] if prepared.promises else []),
-        ("canaries", canary_text(playbook.canaries, prepared.subject)),
+        ("canaries", canary_text(playbook.canaries, subject)),
         *([("monitor", monitor_text(prepared.monitor, playbook))] if prepared.monitor else []),
         (
             "budget",
@@ -135,26 +131,7 @@ def time_text(prepared: Prepared) -> str:
 
 
 def load_text(prepared: Prepared) -> str:
-    load, subject = prepared.playbook.load, prepared.subject
-    floor = f" (invalid below {load.floor:g})" if load.floor else ""
-    mix = subject.workload if isinstance(subject, ExternalTarget) and subject.workload else load.profile
-    offered = f"{mix}, {load.rate:g} operations/s offered{floor}, at most {load.users} in flight, {load.keys} keys"
-    if not isinstance(subject, ExternalTarget):
-        loads = []
-        if load.locustfile:
-            loads.append(f"Locust runs {load.locustfile} with up to {load.locust_users} users")
-        if load.rate:
-            loads.append(f"{offered} of {load.item_bytes} bytes")
-        return "; the open loop: ".join(loads)
-    if subject.journeys:
-        beside = f" and {counted(subject.urls, 'URL')}" if subject.urls else ""
-        host = f"{subject.host} on the private copy" if prepared.on_copy else subject.host
-        return f"{', '.join(subject.journeys)}{beside}, {load.rate:g} a second{floor}; it WRITES to {host}"
-    if subject.urls:
-        return f"{counted(subject.urls, 'URL')}, {load.rate:g} requests/s{floor}"
-    if subject.locustfile:
-        return f"{subject.locustfile} with {load.users} users"
-    return f"{subject.client}: {offered}" if subject.client else "none"
+    return prepared.subject.load_text(prepared.playbook.load, on_copy=prepared.on_copy)
 
 
 def drill_text(playbook: Playbook) -> str:
@@ -183,12 +160,10 @@ def monitor_text(monitor: SystemMonitor, playbook: Playbook) -> str:
     return f"{monitor.run}; practice: {practice}; any other that is critical, or of customers, stops the run"
 
 
-def canary_text(spec: CanarySpec, subject: object) -> str:
+def canary_text(spec: CanarySpec, subject: Subject) -> str:
     if not spec.enabled:
         return "none"
-    who, way = "in every zone", "the routers in turn"
-    if isinstance(subject, ExternalTarget):
-        who, way = "in every zone " * subject.clients_in_zones + "with your client", "each node"
+    who, way = subject.canary_words()
     customers = "; alarms on the load's requests, by table" if spec.customers else ""
     return (
         f"one {who}, a round each {format_duration(spec.interval)} through {way}; alarm below "

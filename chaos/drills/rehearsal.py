@@ -25,7 +25,7 @@ from chaos.playbook.drill import ComposeStep, RollBackStep
 from chaos.playbook.model import Expect
 from chaos.playbook.probes import Hypothesis
 from chaos.systems.journeys import read_journeys
-from chaos.systems.resolve import ResolvedTargets
+from chaos.systems.subject import ResolvedTargets
 from reports.rundir import Event, Verdict
 from reports.rundir.clock import boot_s
 

@@ -17,7 +17,7 @@ from blackstart._shared.documents.units import format_duration
 from blackstart._shared.masking.files import as_written, shown, variables_in
 from chaos.engine.system import About, RunOptions
 from chaos.faults.registry import faults as all_faults
-from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.planning.prepare import Prepared
 from chaos.playbook.load import PLAYBOOKS
 from reports.judges.checkers.registry import checks
 from reports.rundir import LoadPlan, NodeInfo, Plan, PlannedFault, RunDir
@@ -70,7 +70,7 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
         started=datetime.now(UTC).isoformat(timespec="seconds"),
         start_boot_s=run.start_boot_s,
         cluster=about.cluster,
-        region="" if isinstance(prepared.subject, ExternalTarget) else prepared.subject.region,
+        region=prepared.subject.region,
         topology=prepared.subject.name,
         nodes=[
             NodeInfo(name=n.name, role=n.role, az=n.az, rack=n.rack, region=n.region)
@@ -111,8 +111,9 @@ def plan_record(prepared: Prepared, run: RunDir, about: About, options: RunOptio
             "chart": playbook.report.chart,
             **({"drill": _drill(prepared, options)} if playbook.is_drill else {}),
             # Such a playbook can be played again by its name, wherever Blackstart is.
-            "shipped": prepared.path.resolve().parent == PLAYBOOKS and not prepared.variables,
-            **environment(prepared, options),
+            "shipped": prepared.path.resolve().parent == PLAYBOOKS and not (prepared.variables or options.cluster),
+            **prepared.subject.plan_fields(),
+            **({"private_copy": True, "copy_options": list(prepared.copy_options)} if prepared.on_copy else {}),
             **({"nodes_move": True} if about.nodes_move else {}),
         },
     )
@@ -127,14 +128,6 @@ def _drill(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
         "solution": [step.line for step in settings.solution],
         "open_items": list(options.drill.open_items),
     }
-
-
-def environment(prepared: Prepared, options: RunOptions) -> dict[str, Any]:
-    """Extra ``plan.json`` fields for a run on an existing system. An external one counts as a single partition."""
-    if isinstance(prepared.subject, ExternalTarget):
-        copy = {"private_copy": True, "copy_options": list(prepared.copy_options)} if prepared.on_copy else {}
-        return {"targets": str(prepared.topology_path.resolve()), "partitions": 1, **copy}
-    return {"shipped": False} if options.cluster else {}
 
 
 def left_out(prepared: Prepared, about: About, options: RunOptions) -> list[str]:
@@ -170,9 +163,8 @@ def not_tested(tried: set[str], own_faults: Mapping[str, str]) -> list[str]:
 def write_resolved(prepared: Prepared, run: RunDir) -> None:
     """Write the resolved playbook, and its topology unless that ships with Blackstart."""
     run.playbook.write_text(resolved_playbook(prepared), encoding="utf-8")
-    if not isinstance(prepared.subject, ExternalTarget) and not prepared.has_shipped_topology:
-        value = written(prepared.subject.as_data())
-        text = str(yaml.safe_dump(value, sort_keys=False, allow_unicode=True))
+    if not prepared.has_shipped_topology and (topology := prepared.subject.as_data()):
+        text = str(yaml.safe_dump(written(topology), sort_keys=False, allow_unicode=True))
         run.path.joinpath(TOPOLOGY).write_text(text, encoding="utf-8")
 
 

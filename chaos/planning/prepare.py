@@ -20,8 +20,8 @@ from chaos.actions import Planned
 from chaos.planning.guard import assess, enforce, over_budget
 from chaos.planning.monitor import SystemMonitor
 from chaos.planning.plan import RunPlan, at_once, disturbance, make_plan, patience_of, to_guard
-from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
+from chaos.planning.subject import Subject
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
 from chaos.playbook.actions import OneOfAction, held_until, lasts_until_mitigated, moment_of
@@ -41,53 +41,13 @@ CANARY_ALARMS = (
 )
 
 
-class Topology(Protocol):
-    """The nodes of a system that Blackstart deploys itself."""
-
-    @property
-    def name(self) -> str: ...
-
-    @property
-    def region(self) -> str: ...
-
-    @property
-    def regions(self) -> Sized:
-        """Empty if there is only one."""
-        ...
-
-    def as_data(self) -> Mapping[str, Any]:
-        """The content of a file from which it can be read again."""
-        ...
-
-
-@dataclass(frozen=True, slots=True)
-class ExternalTarget:
-    """A summary of the system in a target file. See :mod:`chaos.systems`."""
-
-    name: str
-    client: str | None
-    locustfile: str | None
-    system: str | None
-    """The name of the plug-in that sets it up and tears it down."""
-    workload: str | None
-    """What the client does in place of the playbook's load profile."""
-    urls: int
-    places: Sequence[str]
-    """Where each node is, if the target file does not show it."""
-    clients_in_zones: bool
-    journeys: Sequence[str]
-    host: str
-    """Where journeys or Locust send their requests."""
-    fault_space: FaultSpace
-
-
 @dataclass(frozen=True, slots=True)
 class Prepared:
     """A validated playbook with its system under test, seed and plan, ready to run."""
 
     playbook: Playbook
     path: Path
-    subject: Topology | ExternalTarget
+    subject: Subject
     topology_path: Path
     """The topology or target file."""
     seed: int
@@ -132,7 +92,7 @@ class Prepared:
 def planned(
     playbook: Playbook,
     path: Path,
-    subject: Topology | ExternalTarget,
+    subject: Subject,
     subject_path: Path,
     nodes: list[NodeRef],
     seed: int | None,
@@ -147,26 +107,10 @@ def planned(
     _check_undrawn(playbook, nodes, chosen)
     playbook, runbook = _with_runbook(playbook, path)
     limits_s = _limits_of(playbook)
-    if isinstance(subject, ExternalTarget):
-        playbook = unroll(playbook, nodes, chosen, subject.fault_space)
-    elif any(map(moment_of, playbook.possible_actions)):
-        raise InputError("'when' is for the system in a target file", hint="Give the action a time with 'at'.")
-    elif playbook.expect.healing:
-        raise InputError("expect.healing is for your own pods", hint="Name them in a target file, with --targets.")
-    elif rehearsals := [action.action for action in playbook.method if action.action in ON_A_COPY]:
-        hint = "Add --targets and --compose. Blackstart's own database has 'restore' and 'deploy'."
-        raise InputError(f"'{rehearsals[0]}' is for a private copy of a Compose project", hint=hint)
-    elif playbook.is_drill and any(action.action == SURGE for action in playbook.method):
-        raise InputError("a surge that lasts until it is mitigated is for the system in a target file")
-    else:
-        playbook = unroll(playbook, nodes, chosen)
+    playbook = unroll(playbook, nodes, chosen, subject.fault_space)
     plan = make_plan(playbook, nodes, chosen)
     warnings = tuple(static_warnings(plan, playbook, nodes))
-    if isinstance(subject, ExternalTarget):
-        has_history = subject.client is not None or bool(subject.journeys)
-    else:
-        has_history = not subject.regions
-    has_history = has_history and playbook.load.rate > 0
+    has_history = subject.has_history and playbook.load.rate > 0
     checks_durability = has_history and playbook.verify.logical == "all"
     problems = tuple(unworkable(playbook, plan, alarms_of(playbook), checks_durability=checks_durability))
     return Prepared(

@@ -11,7 +11,6 @@ from pathlib import Path
 
 from blackstart._shared.phrases import listed, span
 from blackstart.errors import Deviation
-from chaos.planning.prepare import ExternalTarget
 from chaos.search.playbook_shrinker import suspects
 from chaos.search.player import Play, Player
 from chaos.search.record import Record, coverage_of, failover_of
@@ -66,7 +65,6 @@ class Search:
     def _checked_limits(self) -> Limits:
         # The errors of random faults speak of explore.survives, not of target sets.
         prepared = self._player.prepare(self._random(), self._record.seed)
-        assert isinstance(prepared.subject, ExternalTarget)
         if text := self._playbooks.every_fault():
             check = self._write("every-fault.yaml", text)
             self._player.prepare(check, 0)

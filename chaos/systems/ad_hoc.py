@@ -22,7 +22,8 @@ from chaos.playbook import Playbook
 from chaos.systems import file
 from chaos.systems.health import TargetHealth
 from chaos.systems.locks import occupied, records
-from chaos.systems.resolve import find, nodes_of, refuse_impossible, system_on
+from chaos.systems.resolve import find, refuse_impossible, system_on
+from chaos.systems.subject import nodes_of
 
 
 def inject_on_targets(path: Path, playbook: Playbook, seed: int) -> AdHocFault:

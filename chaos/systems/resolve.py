@@ -27,7 +27,7 @@ from chaos.nemesis.availability import clash
 from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.monitor import beside_monitor
 from chaos.planning.plan import RunPlan, to_guard
-from chaos.planning.prepare import ExternalTarget, Prepared, alarms_of, check_alarms, planned
+from chaos.planning.prepare import Prepared, alarms_of, check_alarms, planned
 from chaos.planning.random_faults import FaultSpace
 from chaos.playbook import Playbook, load
 from chaos.playbook.actions import OneOfAction, moment_of
@@ -42,6 +42,7 @@ from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.load import canary_zones, check_load
 from chaos.systems.moments import observable, why_unobservable
 from chaos.systems.promises import as_written, promises_of
+from chaos.systems.subject import ResolvedTargets, nodes_of
 from loadgen.urls import RATE_MAX
 from reports.judges.checkers.workloads.registry import DEFAULT
 from reports.judges.customers import is_of_customers
@@ -55,15 +56,6 @@ INSTEAD = {
     "restore": "For a Compose project, there is 'restore-backup'.",
     "deploy": "For a Compose project, there is 'upgrade'.",
 }
-
-
-@dataclass(frozen=True, slots=True)
-class ResolvedTargets(ExternalTarget):
-    """A target file and its discovered nodes."""
-
-    targets: file.TargetFile
-    record: TargetRecord
-    access: Access = REAL
 
 
 @cache
@@ -85,43 +77,7 @@ def find(path: Path, variables: Variables, access: Access = REAL) -> ResolvedTar
     """Read a target file and look its nodes up."""
     targets = file.load(path, variables)
     record = msgspec.structs.replace(access.discover(targets, path), digest=targets.digest())
-    own = targets.load
-    return ResolvedTargets(
-        targets.compose or path.stem,
-        own.client if own else None,
-        own.locustfile if own else None,
-        targets.system,
-        None if targets.workload == DEFAULT else targets.workload,
-        len(own.urls) if own else 0,
-        [
-            f"{it.name}: {it.container} on {it.rack} in zone {it.az}"
-            for it in record.members
-            if record.machine and it.container
-        ],
-        record.clients_in_zones,
-        own.journey if own else [],
-        _host_by_name(own, record),
-        FaultSpace(
-            targets.explore.survives if targets.explore else (),
-            groups_of(record.members, targets.roles),
-            observable(targets),
-        ),
-        targets,
-        record,
-        access,
-    )
-
-
-def _host_by_name(own: file.OwnLoad | None, record: TargetRecord) -> str:
-    """The load's host, with a node's name in place of its address."""
-    if own is None or own.host is None:
-        return ""
-    first = next((node.name for node in select(own.select, nodes_of(record))), ADDRESS)
-    return own.host.replace(ADDRESS, first)
-
-
-def nodes_of(record: TargetRecord) -> list[NodeRef]:
-    return [NodeRef(it.name, it.role, it.az, it.rack, it.address) for it in record.members]
+    return ResolvedTargets(path, targets, record, access)
 
 
 def prepare_external(
@@ -145,21 +101,22 @@ def prepare_external(
     if problems := list(unjudgeable(playbook, resolved.targets, has_monitor=monitor is not None)):
         raise FileProblems(name_of(playbook_path), problems)
     canaries = playbook.canaries.model_copy(update={"enabled": wants_canaries(playbook)})
-    checkers = choose("system", resolved.system, installed()).checkers if resolved.system else ()
+    system = resolved.targets.system
+    checkers = choose("system", system, installed()).checkers if system else ()
     verify = playbook.verify.model_copy(update={"checks": list(dict.fromkeys([*playbook.verify.checks, *checkers]))})
     playbook = playbook.model_copy(update={"canaries": canaries, "verify": verify, "topology": resolved.name})
     nodes = nodes_of(resolved.record)
-    if resolved.targets.load is not None and resolved.journeys:
+    if resolved.targets.load is not None and resolved.has_journeys:
         check_services(read_journeys(resolved.targets.load, path.resolve().parent), nodes)
         unset = {name: value for name, value in DEFAULT_LOAD.items() if name not in playbook.load.model_fields_set}
         playbook = playbook.model_copy(update={"load": playbook.load.model_copy(update=unset)})
     prepared = planned(playbook, playbook_path, resolved, path, nodes, seed, variables)
-    _refuse_impossible_rehearsals(prepared, resolved.targets.load, on_copy=on_copy)
+    _refuse_impossible_rehearsals(prepared, resolved, on_copy=on_copy)
     _refuse_healing_by_the_undo(prepared)
     with access.inspected(resolved.record) as machine:
         groups = resolved.fault_space.groups
         refuse_impossible(
-            prepared.plan, prepared.playbook, machine, groups, running=resolved.system is None, access=access
+            prepared.plan, prepared.playbook, machine, groups, running=system is None, access=access
         )
         unwatchable = check_alerts(playbook, resolved.targets, machine, monitor)
         alarm_zones = canary_zones(machine)
@@ -174,8 +131,8 @@ def prepare_external(
     return replace(prepared, promises=shown, on_copy=on_copy, unworkable=unworkable, monitor=monitor)
 
 
-def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, *, on_copy: bool) -> None:
-    assert isinstance(prepared.subject, ExternalTarget)
+def _refuse_impossible_rehearsals(prepared: Prepared, resolved: ResolvedTargets, *, on_copy: bool) -> None:
+    own = resolved.targets.load
     refuse_overlapping_surges(prepared.plan.actions)
     if prepared.playbook.drill_settings.distraction and not on_copy:
         raise InputError("drill.distraction changes a service's settings, and so needs a private copy (--compose)")
@@ -188,7 +145,7 @@ def _refuse_impossible_rehearsals(prepared: Prepared, own: file.OwnLoad | None, 
             raise InputError(f"{refusal}: only journeys can judge it", hint="Give the target file's load a 'journey'.")
         if action.kind != SURGE:
             continue
-        if prepared.playbook.is_drill and (own is None or not own.urls or prepared.subject.clients_in_zones):
+        if prepared.playbook.is_drill and (own is None or not own.urls or resolved.record.clients_in_zones):
             raise InputError(f"{refusal}: in a drill, it needs a load with 'urls' that runs on this machine")
         if own is None or own.locustfile:
             why = "it needs a load that does not wait for answers: a client, URLs or journeys"

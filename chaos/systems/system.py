@@ -49,7 +49,8 @@ from chaos.systems.logs import NodeLogs
 from chaos.systems.moments import Moments
 from chaos.systems.plug_in import call
 from chaos.systems.promises import history_checks, promises_of
-from chaos.systems.resolve import ResolvedTargets, system_on
+from chaos.systems.resolve import system_on
+from chaos.systems.subject import ResolvedTargets
 from chaos.systems.surges import Surges
 from loadgen.clients.base import PASSWORD_VARIABLE
 from loadgen.journey.verification import NotRestarted
@@ -114,7 +115,7 @@ class ExternalSystem(InstrumentedSystem):
         promises = promises_of(self.targets, prepared.plan.nodes)
         unseen, nodes_move = frozenset(checks()) - seen, self.targets.kubernetes is not None
         # A private copy's runner empties them, and has its own controls for that.
-        caches = () if prepared.on_copy and prepared.subject.journeys else self.record.caches
+        caches = () if prepared.on_copy and prepared.subject.has_journeys else self.record.caches
         self.about = About(
             KIND, self.record.id, shared, unseen, unmarked, promises, nodes_move=nodes_move, caches=caches
         )

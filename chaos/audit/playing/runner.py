@@ -50,7 +50,8 @@ from chaos.machines.errors import RuntimeFailed
 from chaos.nemesis.lockout import why_locked
 from chaos.planning.prepare import Prepared
 from chaos.playbook.rehearsals import ON_A_COPY
-from chaos.systems.resolve import ResolvedTargets, prepare_external
+from chaos.systems.resolve import prepare_external
+from chaos.systems.subject import ResolvedTargets
 from chaos.systems.system import ExternalSystem
 from chaos.systems.troubles import Cause
 from loadgen.journey.trial import Trial

@@ -17,7 +17,8 @@ from chaos.faults.fields import TABLE
 from chaos.planning.monitor import SystemMonitor, beside_monitor
 from chaos.planning.prepare import Prepared, check_alarms, planned
 from chaos.playbook import Playbook, load
-from chaos.playbook.actions import FaultAction
+from chaos.playbook.actions import FaultAction, moment_of
+from chaos.playbook.rehearsals import ON_A_COPY
 from cluster import serving
 from cluster import topology as topologies
 from cluster.core.api_faults import KINDS
@@ -25,6 +26,7 @@ from cluster.core.placement import REPLICAS
 from cluster.gameday.actions.surge import KIND as SURGE
 from cluster.gameday.locustfile import source as locustfiles
 from cluster.gameday.planning.selectors import misplaced
+from cluster.gameday.planning.subject import Database
 from cluster.runtime.base import Cluster
 from cluster.topology import Topology
 from loadgen.dynamodb.translate import API
@@ -65,11 +67,25 @@ def prepare(
     check_alarms(playbook, sorted(topology.azs), list(topology.zones_by_region) if topology.regions else ())
     check_against(playbook, monitor)
     check_regions(playbook, topology)
-    prepared = planned(playbook, path, topology, topology_path, [*nodes] or topology_nodes(topology), seed, variables)
+    _refuse_what_needs_a_target_file(playbook)
+    nodes = [*nodes] or topology_nodes(topology)
+    prepared = planned(playbook, path, Database(topology), topology_path, nodes, seed, variables)
     warnings = list(prepared.warnings)
     for action in prepared.plan.actions:
         warnings += unmet(action, prepared.playbook)
     return replace(prepared, warnings=tuple(warnings), monitor=monitor)
+
+
+def _refuse_what_needs_a_target_file(playbook: Playbook) -> None:
+    if any(map(moment_of, playbook.possible_actions)):
+        raise InputError("'when' is for the system in a target file", hint="Give the action a time with 'at'.")
+    if playbook.expect.healing:
+        raise InputError("expect.healing is for your own pods", hint="Name them in a target file, with --targets.")
+    if rehearsals := [action.action for action in playbook.method if action.action in ON_A_COPY]:
+        hint = "Add --targets and --compose. Blackstart's own database has 'restore' and 'deploy'."
+        raise InputError(f"'{rehearsals[0]}' is for a private copy of a Compose project", hint=hint)
+    if playbook.is_drill and any(action.action == SURGE for action in playbook.method):
+        raise InputError("a surge that lasts until it is mitigated is for the system in a target file")
 
 
 def _with_locustfile_found(playbook: Playbook, beside: Path) -> Playbook:
@@ -85,8 +101,8 @@ def _with_locustfile_found(playbook: Playbook, beside: Path) -> Playbook:
 
 def topology_of(prepared: Prepared) -> Topology:
     """The topology that a game day on a cluster was planned against."""
-    assert isinstance(prepared.subject, Topology)
-    return prepared.subject
+    assert isinstance(prepared.subject, Database)
+    return prepared.subject.topology
 
 
 def fragile(topology: Topology) -> list[str]:

@@ -27,7 +27,7 @@ def test_the_examples_can_be_played(tmp_path: Path) -> None:
     file.write_text(API_FAULT)
     assert prepare(str(file)).plan.actions[0].options["operations"] == ["PutItem"]
     file.write_text(PLAYBOOK + "topology: mine.yaml\n")
-    assert prepare(str(file), values=["ZONE=a"]).subject == topology.parse(TOPOLOGY)
+    assert prepare(str(file), values=["ZONE=a"]).subject.topology == topology.parse(TOPOLOGY)
 
 
 def test_the_limits_and_exit_codes_are_the_true_ones() -> None:

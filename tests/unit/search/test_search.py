@@ -16,7 +16,7 @@ from chaos.audit.planning.exploring import gaps_of_a_search
 from chaos.commands.repeat import verdict_on
 from chaos.engine.system import RunOptions
 from chaos.planning.plan import make_plan
-from chaos.planning.prepare import ExternalTarget, Prepared
+from chaos.planning.prepare import Prepared
 from chaos.planning.random_faults import FaultSpace
 from chaos.planning.series import unroll
 from chaos.playbook import load
@@ -35,7 +35,7 @@ EXPLORING = Exploring(survives=["crash", "pause", "partition"])
 SPACE = FaultSpace(EXPLORING.survives, [GroupView("member", "member", ("m1", "m2", "m3"), None)])
 SHRINKING_S = 600
 NUMBERS = itertools.count()
-SUBJECT = ExternalTarget("x", "etcd", None, None, None, 0, [], False, [], "", SPACE)
+SUBJECT = SimpleNamespace(name="x", fault_space=SPACE)
 
 
 class Pretender(Player):

@@ -9,9 +9,9 @@ from typing import Final
 from blackstart._shared.phrases import latency, percent
 from canaries.alarms.evidence import WORST_SHARE, Sample
 from canaries.alarms.usual import SLOW_S, Usual
-from canaries.model.catalog import Severity
 from canaries.model.counts import Requests, together
 from reports.judges.harm.chance import tolerated
+from reports.rundir.vocabulary.alarms import Severity
 
 
 class Concern(ABC):

@@ -22,7 +22,6 @@ REGIONAL: Final = "cfa-availability"
 ZONE: Final = "zone"
 NEEDED: Final = 2
 OF: Final = 3
-State = AlarmState
 Missing = Literal["keep", "bad", "good"]
 """How a window without data counts: ignored (the alarm keeps its state), bad or good."""
 EPSILON: Final = 1e-9
@@ -145,7 +144,7 @@ class AlarmChange(NamedTuple):
     """An alarm's state change (fired or cleared), with the window's end time and the availabilities that caused it."""
 
     rule: Rule
-    state: State
+    state: AlarmState
     at_s: float
     shares: tuple[float | None, ...]
     why: str = ""
@@ -279,7 +278,7 @@ class Alarm:
             return NOTHING
         return WindowState(share < rule.threshold, share >= rule.good_from)
 
-    def _change(self, state: State, window: Window) -> AlarmChange:
+    def _change(self, state: AlarmState, window: Window) -> AlarmChange:
         self.firing = state == "fired"
         change = AlarmChange(self.rule, state, window.end_s, tuple(self.shares))
         return change._replace(began_s=self._began_s) if self.firing else change._replace(ended_s=self._ended_s)

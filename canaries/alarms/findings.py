@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple
 
 from canaries.alarms.evaluation import AlarmChange, Rule
 from canaries.alarms.watchdog import SwitchedAlarm
-from canaries.model.catalog import Severity
+from reports.rundir.vocabulary.alarms import Severity
 
 PART: Final = "part"
 """The label that says which part of the system an alarm is about. A silence names it."""

@@ -19,10 +19,10 @@ from canaries.monitor.loop import calm_of
 from canaries.notify.delivery import DeliveryResult, deliver
 from canaries.notify.file import NotifyFile, Receiver
 from canaries.notify.notices import Message, Notice
-from canaries.notify.notifier import Deliver, Notifier, Result
+from canaries.notify.notifier import Deliver, Notifier
 from canaries.notify.store import FILE, Store
 from canaries.notify.wording import LISTED_MAX
-from reports.rundir.vocabulary.alarms import ToldNotice
+from reports.rundir.vocabulary.alarms import DeliveryOutcome, ToldNotice
 
 NotifyOption = Annotated[
     str | None, typer.Option("--notify", metavar="FILE", help="Alarm receivers; see 'blackstart schema notify'.")
@@ -96,7 +96,12 @@ def notifier_of(
 
 
 def report(
-    terminal: Console, canary_run: CanaryRun, receiver: str, result: Result, notices: Sequence[Notice], why: str
+    terminal: Console,
+    canary_run: CanaryRun,
+    receiver: str,
+    result: DeliveryOutcome,
+    notices: Sequence[Notice],
+    why: str,
 ) -> None:
     """Record and print the delivery result of notifications."""
     told = [ToldNotice(id=one.id, alarm=one.alarm, state=one.state, incident=one.incident) for one in notices]
@@ -111,7 +116,7 @@ def report(
     terminal.print(line, style=style, markup=False, highlight=False, soft_wrap=True)
 
 
-def sentence(receiver: str, result: Result, notices: Sequence[Notice], why: str) -> str:
+def sentence(receiver: str, result: DeliveryOutcome, notices: Sequence[Notice], why: str) -> str:
     what = ", ".join(f"{notice.alarm} {notice.state}" for notice in notices[:LISTED_MAX]) or "no new alarm"
     if len(notices) > LISTED_MAX:
         what += f" and {len(notices) - LISTED_MAX:,} more"

@@ -30,7 +30,7 @@ from canaries.model.counts import CANARIES
 from reports.judges.harm.baseline import SLOW_SHARE, SUFFERERS_MIN
 from reports.judges.metrics import SLOW_S
 from reports.render.picture.shares import shown
-from reports.render.picture.state import AlarmState, ShownFault
+from reports.render.picture.state import ShownAlarm, ShownFault
 from reports.render.picture.zones import Picture
 
 SUFFERS: Final = {
@@ -146,7 +146,7 @@ def banner(
     return Banner("plain", "Waiting", "Nothing has been recorded yet.", "" if state.plan else BEGIN)
 
 
-def of_findings(firing: Sequence[AlarmState], causes: str) -> Banner:
+def of_findings(firing: Sequence[ShownAlarm], causes: str) -> Banner:
     """The banner for trouble within a cluster, while no alarm is on for its requests."""
     worst = min(firing, key=lambda alarm: alarm.severity == "warning")
     tone, word = ("warn", "Degraded") if worst.severity == "warning" else ("bad", "Alarm")
@@ -337,7 +337,7 @@ def unwatched(state: PageState, silent_s: float) -> Banner:
     return Banner("warn", "No news", f"The run has been silent for {since}: its controller may be gone.", said)
 
 
-def alarm_sentence(firing: Sequence[AlarmState]) -> str:
+def alarm_sentence(firing: Sequence[ShownAlarm]) -> str:
     """A sentence that says which zones, or whether the region, are below the availability threshold."""
     zones = sorted({alarm.az for alarm in firing if alarm.az is not None})
     parts = [agreeing(some(ZONE, zones), "is below the availability threshold")] if zones else []
@@ -351,7 +351,7 @@ def some(each: str, zones: Sequence[str]) -> str:
     return named(each, zones) if len(zones) <= NAMED_MAX else f"{each}s {shortened(zones, NAMED_MAX)}"
 
 
-def own_sentence(firing: Sequence[AlarmState]) -> str:
+def own_sentence(firing: Sequence[ShownAlarm]) -> str:
     """A sentence that lists the firing alarms by name."""
     return f"{shortened([alarm.name for alarm in firing])} {'is' if len(firing) == 1 else 'are'} on."
 

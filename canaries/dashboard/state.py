@@ -36,7 +36,7 @@ from loadgen.stats import bucket_of
 from reports.judges.drill.incident import ENDINGS
 from reports.judges.drill.secrecy import is_drill
 from reports.judges.drill.timeline import MeasuredRows, Row
-from reports.render.picture.state import HISTORY_S, MALFORMED, AlarmState, SystemState, sane
+from reports.render.picture.state import HISTORY_S, MALFORMED, ShownAlarm, SystemState, sane
 from reports.rundir import Event, Probe, Verdict
 from reports.rundir.events import handling
 from reports.rundir.history import REQUEST
@@ -453,7 +453,7 @@ class PageState(SystemState):
     def is_drill(self) -> bool:
         return self.plan is not None and is_drill(self.plan)
 
-    def cause_of(self, alarm: AlarmState) -> str:
+    def cause_of(self, alarm: ShownAlarm) -> str:
         detail = self._refusals.get(alarm.name, alarm.detail)
         return f"an edit is not in force: {detail}" if detail else alarm.cause
 

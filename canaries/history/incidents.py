@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 from canaries.history.series import Database, columns_of, select
-from canaries.model.catalog import Severity
+from reports.rundir.vocabulary.alarms import Severity
 
 FILE: Final = "incidents.sqlite"
 RECOVERY: Final = "recovery"

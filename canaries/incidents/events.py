@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 
 from canaries.incidents.grouping import Grouping
-from canaries.incidents.incident import Firing, Incident, Kind, level_of
+from canaries.incidents.incident import Firing, Incident, level_of
 from reports.rundir import Event
 from reports.rundir.vocabulary import Times
-from reports.rundir.vocabulary.alarms import AlarmDetails, IncidentChange, MonitorIncidentEvent
+from reports.rundir.vocabulary.alarms import AlarmDetails, IncidentChange, IncidentKind, MonitorIncidentEvent
 
 
 def incident_id(watched: str, alarm: str, wall: float) -> str:
@@ -54,7 +54,7 @@ class GameDayIncidents:
             self._grouping.clear(name, now)
             self._grouping.tick((), now)
             return event
-        kind: Kind = "monitor" if name.startswith("blackstart-") else "outage"
+        kind: IncidentKind = "monitor" if name.startswith("blackstart-") else "outage"
         level = level_of("critical", hurts_customers="source" in event)
         firing = Firing(name, kind, f"zone {event['az']}" if event.get("az") else name, "", level, now)
         incident, _ = self._grouping.fire(firing, incident_id(self._watched, name, now), now)

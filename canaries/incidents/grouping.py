@@ -17,14 +17,12 @@ TOGETHER_S: Final = 120.0
 TRAILING_S: Final = 1800.0
 """While a whole service is down, each of its rare routes begins to fail only with its next request."""
 
-State = IncidentChange
-
 
 class Change(NamedTuple):
     """What has just happened to an incident."""
 
     incident: Incident
-    state: State
+    state: IncidentChange
 
 
 class Grouping:
@@ -53,7 +51,7 @@ class Grouping:
         if alarm.is_slow_route:  # one that had errors, and is now slow with all others, has no relapse
             fitting = [one for one in fitting if "customers" not in one.level or not self._has_ended(one)] or fitting
         incident = min(fitting, key=lambda one: not self._has_subject(one, alarm), default=None)
-        state: State = "grew"
+        state: IncidentChange = "grew"
         if incident is None:
             state = "began"
             incident = Incident(new_id, alarm.kind, alarm.service, alarm.is_practice, alarm.began_s, now_s)

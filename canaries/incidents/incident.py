@@ -7,28 +7,24 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from canaries.model.catalog import Severity
-from reports.rundir.vocabulary.alarms import IncidentKind, IncidentStep
+from reports.rundir.vocabulary.alarms import IncidentKind, IncidentStep, Severity
 
 CALM_S: Final = 300.0
 """So long after its end, an incident is over. A relapse before that belongs to it."""
 
-Kind = IncidentKind
-"""Alarms of different kinds never share an incident. ``outage`` is trouble with availability, latency or traffic."""
 
-Step = IncidentStep
-Level = frozenset[Step]
+Level = frozenset[IncidentStep]
 """How bad an alarm is. A warning has no step. A critical one may also hurt customers, or the whole service."""
 
 
 def level_of(severity: Severity, *, hurts_customers: bool = False, is_whole: bool = False) -> Level:
     if severity == "warning":
         return frozenset()
-    steps: dict[Step, bool] = {"critical": True, "customers": hurts_customers, "whole": is_whole}
+    steps: dict[IncidentStep, bool] = {"critical": True, "customers": hurts_customers, "whole": is_whole}
     return frozenset(step for step, is_reached in steps.items() if is_reached)
 
 
-def pages_again(kind: Kind, level: Collection[Step], known: Collection[Step]) -> bool:
+def pages_again(kind: IncidentKind, level: Collection[IncidentStep], known: Collection[IncidentStep]) -> bool:
     """Whether a further alarm makes an incident worse than people know it. Each loss of data does."""
     return kind == "data" or not set(level).issubset(known)
 
@@ -48,7 +44,7 @@ class Firing(NamedTuple):
     """What grouping needs to know of an alarm that fires."""
 
     name: str
-    kind: Kind
+    kind: IncidentKind
     subject: str
     """What it is about, as people call it."""
     service: str
@@ -65,7 +61,7 @@ class Incident:
     """What a person deals with. Times are on the boot clock."""
 
     id: str
-    kind: Kind
+    kind: IncidentKind
     service: str
     is_practice: bool
     began_s: float

@@ -12,11 +12,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from reports.rundir.vocabulary.alarms import AlarmSeverity
-
 FILE: Final = "catalog.json"
-
-Severity = AlarmSeverity
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

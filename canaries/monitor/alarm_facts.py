@@ -20,21 +20,26 @@ from canaries.alarms.trouble import Trouble
 from canaries.alarms.watchdog import FILE_REFUSED
 from canaries.history.incidents import StoredAlarm, Topic
 from canaries.incidents.grouping import Grouping
-from canaries.incidents.incident import Firing, Incident, Kind, level_of
-from canaries.model.catalog import AlarmEntry, Entry, Severity
+from canaries.incidents.incident import Firing, Incident, level_of
+from canaries.model.catalog import AlarmEntry, Entry
 from canaries.monitor.display import shown
 from canaries.monitor.excuses import Excuses, explains
 from canaries.monitor.mode import Mode
 from canaries.notify.labelling import NOTIFY_FILE_REFUSED, labels_of, severity_of
 from canaries.notify.notices import Seen
-from reports.rundir.vocabulary.alarms import AlarmEvent
+from reports.rundir.vocabulary.alarms import AlarmEvent, IncidentKind, Severity
 
 REFUSED_MAX_S: Final = 600.0
 """An edit that stays refused for so long is critical, since the next restart would end the monitor."""
 UNDECIDED_S: Final = 60.0
 """For so long, a route's failure without a later request holds up the all-clear."""
 ALL: Final = "all endpoints"
-KINDS: Final[dict[Topic, Kind]] = {"job": "job", "data": "data", "certificate": "certificate", "monitor": "monitor"}
+KINDS: Final[dict[Topic, IncidentKind]] = {
+    "job": "job",
+    "data": "data",
+    "certificate": "certificate",
+    "monitor": "monitor",
+}
 """Any other topic is of an outage."""
 
 
@@ -181,7 +186,7 @@ class AlarmFacts:
         is_slow_route = self.is_of_part(rule) and self.topic(rule) == "latency"
         return Firing(rule.name, kind, self._subject(rule, kind), service, level, began_s, is_practice, is_slow_route)
 
-    def _subject(self, rule: Rule, kind: Kind) -> str:
+    def _subject(self, rule: Rule, kind: IncidentKind) -> str:
         if isinstance(rule, FindingRule):
             return rule.labels[PART]
         if rule.selection is not None and self.is_of_part(rule):

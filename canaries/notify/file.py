@@ -25,9 +25,9 @@ from blackstart._shared.documents.plain import LongDuration, Seconds
 from blackstart._shared.documents.problems import DocumentError, in_order
 from blackstart._shared.documents.variables import Variables
 from blackstart._shared.masking.values import TOKEN_MIN, Secrets, hidden, secrets_of, with_names
-from canaries.model.catalog import Severity
 from canaries.notify.labelling import Match
 from canaries.notify.outbox import REPEAT_S
+from reports.rundir.vocabulary.alarms import Severity
 
 EXAMPLE: Final = Path(__file__).parent / "example.yaml"
 NO_HEARTBEAT: Final = "nobody would notice the monitor's death: give a receiver 'heartbeat: 1m', and let it miss that"

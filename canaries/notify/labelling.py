@@ -8,9 +8,10 @@ from typing import Final
 from canaries.alarms.conditions import ConditionRule
 from canaries.alarms.evaluation import Rule, SlowRule
 from canaries.alarms.watchdog import FILE_REFUSED, STALLED
-from canaries.model.catalog import Entry, Severity
+from canaries.model.catalog import Entry
 from canaries.notify.bodies import labels
 from canaries.notify.notices import Notice
+from reports.rundir.vocabulary.alarms import Severity
 
 NOTIFY_FILE_REFUSED: Final = "blackstart-notify-file-refused"
 WARNING_LABELS: Final = ("warning", "warn", "ticket", "info")

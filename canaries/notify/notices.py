@@ -8,12 +8,9 @@ from typing import Any, Literal, NamedTuple
 from urllib.parse import quote, urljoin
 
 from blackstart._shared.masking.files import restored
-from canaries.incidents.incident import Kind, Step
 from reports.rundir import Event
-from reports.rundir.vocabulary.alarms import AlarmEvent, NoticeState
+from reports.rundir.vocabulary.alarms import AlarmEvent, IncidentKind, IncidentStep, NoticeState
 
-State = NoticeState
-"""The last two are of faults and game days."""
 News = Literal["began", "worse", "update", "acknowledged", "reminder", "over"]
 """Only the first two wake anybody."""
 
@@ -51,7 +48,7 @@ class Notice:
     """
 
     alarm: str
-    state: State
+    state: NoticeState
     watched: str
     since_s: float
     cleared_s: float | None = None
@@ -74,9 +71,9 @@ class Notice:
     """False if an earlier release began the episode: Alertmanager knows an alert by its labels, so they must stay."""
     incident: str = ""
     """The id of its incident."""
-    kind: Kind = "outage"
+    kind: IncidentKind = "outage"
     subject: str = ""
-    level: tuple[Step, ...] = ("critical",)
+    level: tuple[IncidentStep, ...] = ("critical",)
     page_key: str = ""
     """The key of the page that it causes, if several places may send that page."""
     cause: str = ""
@@ -123,7 +120,7 @@ class Message(NamedTuple):
     news: News | None = None
     keys: tuple[str, ...] = ()
     """The pages that it opens, repeats, acknowledges or resolves."""
-    level: tuple[Step, ...] = ()
+    level: tuple[IncidentStep, ...] = ()
     seen: Seen = Seen()
     unverified: frozenset[str] = frozenset()
 
@@ -132,7 +129,7 @@ class Message(NamedTuple):
 class Told:
     """What a receiver has been told of an incident. It is stored."""
 
-    level: tuple[Step, ...] = ()
+    level: tuple[IncidentStep, ...] = ()
     keys: tuple[str, ...] = ()
     """Of its pages. A pager is silent about a key that it knows, so each has its own."""
     paged: float = 0.0

@@ -23,7 +23,7 @@ from canaries.notify.people import Pace, PeoplesQueue
 from canaries.notify.store import Store
 from reports.rundir import Event
 from reports.rundir.events import events_of, unchecked
-from reports.rundir.vocabulary.alarms import AlarmEvent, Delivery
+from reports.rundir.vocabulary.alarms import AlarmEvent, DeliveryOutcome
 
 WATCHING: Final = "blackstart-canaries-watch"
 """The heartbeat's name among alarms."""
@@ -32,14 +32,12 @@ ALIVE_S: Final = 15.0
 """Heartbeats stop if alarms have not been evaluated for this long."""
 CLEARINGS_KEPT_S: Final = 30 * 86400.0
 """Longer than a clearing waits to reach the event log, even on a full disk. Removed endpoints would add up."""
-Result = Delivery
-"""``failing`` is reported once, then retried; ``left`` was undelivered when the canaries ended."""
 
 
 class DeliveryReport(Protocol):
     """Callback that reports the result of delivering notifications; called from several threads, one at a time."""
 
-    def __call__(self, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> object: ...
+    def __call__(self, receiver: str, result: DeliveryOutcome, notices: Sequence[Notice], why: str) -> object: ...
 
 
 Deliver = Callable[[Receiver, Message], DeliveryResult]
@@ -137,7 +135,7 @@ class Sender:
     def _is_open(self) -> bool:
         return self.is_listed and not self._closed
 
-    def _judge(self, message: Message, answer: DeliveryResult | None) -> list[tuple[Result, Sequence[Notice]]]:
+    def _judge(self, message: Message, answer: DeliveryResult | None) -> list[tuple[DeliveryOutcome, Sequence[Notice]]]:
         """Record a delivery attempt's result in the outbox; return the outcomes to report, with their notifications."""
         now_s = self._host.now_s()
         if answer is None:
@@ -322,7 +320,7 @@ class Notifier:
         with self._reporting:
             self._closed = True
 
-    def _say(self, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
+    def _say(self, receiver: str, result: DeliveryOutcome, notices: Sequence[Notice], why: str) -> None:
         with self._reporting:
             if self._closed:
                 return

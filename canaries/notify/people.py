@@ -14,9 +14,10 @@ from typing import Final, NamedTuple
 from canaries.alarms.evaluation import REGIONAL
 from canaries.incidents.incident import has_ended, pages_again
 from canaries.model.host import NEVER
-from canaries.notify.notices import Message, News, Notice, Present, Seen, State, Told
+from canaries.notify.notices import Message, News, Notice, Present, Seen, Told
 from canaries.notify.outbox import NoticeQueue
 from canaries.notify.store import Store
+from reports.rundir.vocabulary.alarms import NoticeState
 
 UPDATE_S: Final = 45.0
 """So long growth is gathered. It is still told within a minute."""
@@ -271,7 +272,7 @@ class PeoplesQueue(NoticeQueue):
             self._calm_s, self._paged_s, self._now_s = earlier._calm_s, earlier._paged_s, earlier._now_s
 
     def news_in(self, message: Message) -> list[Notice]:
-        state: State = "cleared" if message.news == "over" else "fired"
+        state: NoticeState = "cleared" if message.news == "over" else "fired"
         changes = (replace(notice, state=state) for notice in message.notices if message.news)
         return list(filter(self.is_waiting, changes))
 

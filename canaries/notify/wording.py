@@ -8,10 +8,10 @@ from typing import Final, Literal
 from blackstart._shared.phrases import counted, moment, percent, period, shortened
 from canaries.alarms.concerns import ERRORS, FEW_ERRORS
 from canaries.alarms.evaluation import REGIONAL
-from canaries.incidents.incident import Kind
 from canaries.notify.bodies import service_of, summary
 from canaries.notify.notices import Message, News, Notice
 from canaries.notify.people import NAMED_MAX
+from reports.rundir.vocabulary.alarms import IncidentKind
 
 LISTED_MAX: Final = 10
 """Alarms that one message describes; it counts the others."""
@@ -31,7 +31,7 @@ LEADS: Final[dict[News, str]] = {
     "reminder": "Reminder: ",
     "over": "Over: ",
 }
-TROUBLES: Final[dict[Kind, str]] = {
+TROUBLES: Final[dict[IncidentKind, str]] = {
     "outage": "failures of",
     "job": "failure of the job",
     "data": "data in danger at",

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from blackstart._shared.phrases import shortened, span
 from canaries.alarms.evaluation import AlarmChange, Rule
 from canaries.alarms.watchdog import SILENT, SwitchedAlarm
-from canaries.model.catalog import Severity
 from canaries.places.membership import Place
+from reports.rundir.vocabulary.alarms import Severity
 
 MONITOR_SILENT: Final = "blackstart-monitor-silent"
 PLACE_SILENT: Final = "blackstart-place-silent"

@@ -13,12 +13,13 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta, Struct
 
-from canaries.model.catalog import Entry, QuietPeriod, Severity
+from canaries.model.catalog import Entry, QuietPeriod
 from canaries.model.config import ENDPOINT_NAME, INTERVAL_MAX_S, ConditionKind, Endpoint
 from canaries.model.counts import LABELS_MAX, Labels, Requests
 from canaries.watch.endpoint import OWN_LABELS
 from canaries.watch.file import PAGES_MAX
 from reports.rundir.probes import Probe
+from reports.rundir.vocabulary.alarms import Severity
 
 PATH: Final = "/report"
 VERSION: Final = 1

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import math
 import secrets
-from collections.abc import Mapping, Sequence, Sized
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol
 
 from blackstart._shared.documents.source import read_text
 from blackstart._shared.documents.units import format_duration
@@ -24,13 +23,11 @@ from chaos.planning.series import unroll
 from chaos.planning.subject import Subject
 from chaos.planning.unworkable import unworkable
 from chaos.playbook import Playbook
-from chaos.playbook.actions import OneOfAction, held_until, lasts_until_mitigated, moment_of
+from chaos.playbook.actions import OneOfAction, held_until, lasts_until_mitigated
 from chaos.playbook.load import PLAYBOOKS
-from chaos.playbook.rehearsals import ON_A_COPY
 from reports.judges.alerts.selector import is_of_canaries
 from reports.judges.checkers.plug_ins import installed
 from reports.judges.customers import OF_A_TABLE, OF_ALL_TABLES, is_of_customers
-from reports.judges.words.rehearsals import SURGE
 from reports.rundir.records import Promises
 
 RUNBOOK_CHARACTERS_MAX = 100_000

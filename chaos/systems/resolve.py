@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
@@ -16,31 +16,27 @@ from blackstart._shared.documents.variables import Variables, settings
 from blackstart.errors import InputError
 from blackstart.fault import Spec
 from blackstart.machine import Machine
-from blackstart.nodes import GroupView, NodeRef, select
+from blackstart.nodes import GroupView, select
 from blackstart.plugins import choose, plug_ins
 from blackstart.system import System
 from chaos.actions import OF_THE_PLATFORM, Planned
 from chaos.errors import FileProblems
 from chaos.faults.registry import faults
-from chaos.machines.record import TargetRecord
 from chaos.nemesis.availability import clash
 from chaos.planning.guard import BeyondBudget, assess, enforce
 from chaos.planning.monitor import beside_monitor
 from chaos.planning.plan import RunPlan, to_guard
 from chaos.planning.prepare import Prepared, alarms_of, check_alarms, planned
-from chaos.planning.random_faults import FaultSpace
 from chaos.playbook import Playbook, load
 from chaos.playbook.actions import OneOfAction, moment_of
 from chaos.playbook.model import parse_mode
-from chaos.playbook.questions import ADDRESS
 from chaos.playbook.rehearsals import ON_A_COPY, refuse_overlapping_surges
 from chaos.systems import file
 from chaos.systems.access import REAL, Access
 from chaos.systems.alerts import check_alerts, monitor_of
-from chaos.systems.health import groups_of
 from chaos.systems.journeys import DEFAULT_LOAD, check_services, read_journeys
 from chaos.systems.load import canary_zones, check_load
-from chaos.systems.moments import observable, why_unobservable
+from chaos.systems.moments import why_unobservable
 from chaos.systems.promises import as_written, promises_of
 from chaos.systems.subject import ResolvedTargets, nodes_of
 from loadgen.urls import RATE_MAX
@@ -115,9 +111,7 @@ def prepare_external(
     _refuse_healing_by_the_undo(prepared)
     with access.inspected(resolved.record) as machine:
         groups = resolved.fault_space.groups
-        refuse_impossible(
-            prepared.plan, prepared.playbook, machine, groups, running=system is None, access=access
-        )
+        refuse_impossible(prepared.plan, prepared.playbook, machine, groups, running=system is None, access=access)
         unwatchable = check_alerts(playbook, resolved.targets, machine, monitor)
         alarm_zones = canary_zones(machine)
     promises = promises_of(resolved.targets, nodes)

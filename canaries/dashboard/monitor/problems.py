@@ -16,7 +16,7 @@ from canaries.dashboard.words import each_of, local_time, since
 from canaries.history.served import Part
 from canaries.incidents.grouping import TOGETHER_S
 from canaries.incidents.incident import CALM_S
-from reports.render.picture.state import AlarmState
+from reports.render.picture.state import ShownAlarm
 
 RECOVERED: Final = "Recovered"
 
@@ -151,7 +151,7 @@ def _of_alarms(alarms: Sequence[RatedAlarm], began: float, state: PageState, vie
 
 
 def _sentence(
-    worst: RatedAlarm, alarms: Sequence[AlarmState], began: float, state: PageState, view: EndpointsView
+    worst: RatedAlarm, alarms: Sequence[ShownAlarm], began: float, state: PageState, view: EndpointsView
 ) -> str:
     """Trouble that has come later, as errors after slowness, is dated and counted from its own beginning."""
     own_began = min(alarm.began_wall for alarm in alarms)

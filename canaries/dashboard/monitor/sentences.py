@@ -14,7 +14,7 @@ from canaries.dashboard.words import each_of, since
 from canaries.history.requests import STEPS_S
 from canaries.model.catalog import SourceEntry
 from canaries.model.timing import COARSE_S
-from reports.render.picture.state import AlarmState
+from reports.render.picture.state import ShownAlarm
 
 NAMED_MAX: Final = 6
 WITNESSES_MAX: Final = 2
@@ -26,7 +26,7 @@ VICTIMS: Final = {
 }
 
 
-def title_of(alarms: Sequence[AlarmState], state: PageState, view: EndpointsView) -> str:
+def title_of(alarms: Sequence[ShownAlarm], state: PageState, view: EndpointsView) -> str:
     """The subjects of some alarms of one kind."""
     titles = {source.name: source.called for source in sources_of(state)}
     if whole := [titles.get(alarm.source, alarm.source) for alarm in alarms if alarm.source and not alarm.part]:
@@ -37,7 +37,7 @@ def title_of(alarms: Sequence[AlarmState], state: PageState, view: EndpointsView
     return shortened(names, NAMED_MAX)
 
 
-def _name_of(alarm: AlarmState, view: EndpointsView) -> str:
+def _name_of(alarm: ShownAlarm, view: EndpointsView) -> str:
     if alarm.az in view.tiles:
         return view.tiles[alarm.az].title
     if alarm.part and alarm.topic == "monitor":
@@ -46,7 +46,7 @@ def _name_of(alarm: AlarmState, view: EndpointsView) -> str:
 
 
 def sentence_of(
-    worst: RatedAlarm, alarms: Sequence[AlarmState], began: float, state: PageState, view: EndpointsView
+    worst: RatedAlarm, alarms: Sequence[ShownAlarm], began: float, state: PageState, view: EndpointsView
 ) -> str:
     """``alarms`` are of the same kind as the ``worst``."""
     source, why, lead = worst.alarm.source, worst.why.rstrip("."), f"Since {since(began, view.now)}"
@@ -73,7 +73,7 @@ def sentence_of(
     return f"{lead}, {of_whom} get errors: {counts}{when} have failed{status}.{is_over}"
 
 
-def victims_of(alarms: Sequence[AlarmState], state: PageState, view: EndpointsView) -> str:
+def victims_of(alarms: Sequence[ShownAlarm], state: PageState, view: EndpointsView) -> str:
     """Who is hit; empty if the sentence says it."""
     if all(alarm.source and alarm.part for alarm in alarms):
         own = {alarm.source for alarm in alarms}
@@ -90,7 +90,7 @@ def victims_of(alarms: Sequence[AlarmState], state: PageState, view: EndpointsVi
     return VICTIMS[alarms[0].topic].format(subjects=subjects, service=service)
 
 
-def witness_of(alarm: AlarmState, state: PageState, view: EndpointsView) -> str:
+def witness_of(alarm: ShownAlarm, state: PageState, view: EndpointsView) -> str:
     """What the other observers of an alarm's service see; empty if there are none."""
     sources = sources_of(state)
     if alarm.source:

@@ -23,7 +23,7 @@ from canaries.model.config import SUCCESSES
 from canaries.watch.maintenance import is_chosen
 from reports.judges.metrics import percentile
 from reports.render.picture.shares import milliseconds, shown, tone_of
-from reports.render.picture.state import AlarmState
+from reports.render.picture.state import ShownAlarm
 
 TONES: Final = ("bad", "warn", "none", "quiet", "good", "idle")
 RECOVERING: Final = "Recovering"
@@ -94,7 +94,7 @@ def path_of(subject: str | Part) -> str:
 class RatedAlarm(NamedTuple):
     """An alarm that is on, with its tone and its words."""
 
-    alarm: AlarmState
+    alarm: ShownAlarm
     tone: str
     what: str
     why: str
@@ -170,7 +170,7 @@ class EndpointsView:
                 return {"pattern": silence.endpoints[0], "who": next(authors, "")}
         return {"pattern": "", "who": ""}
 
-    def _rated(self, alarm: AlarmState) -> RatedAlarm:
+    def _rated(self, alarm: ShownAlarm) -> RatedAlarm:
         if alarm.is_unverified:
             return RatedAlarm(alarm, "none", UNVERIFIED, NO_REQUEST)
         if self._is_recovering(alarm):
@@ -180,7 +180,7 @@ class EndpointsView:
             what, why = kind_of_trouble(alarm.name, alarm.topic, alarm.source), self._why(alarm)
         return RatedAlarm(alarm, "quiet" if self._is_quiet(alarm) else tone, what, why)
 
-    def _is_quiet(self, alarm: AlarmState) -> bool:
+    def _is_quiet(self, alarm: ShownAlarm) -> bool:
         """Whether it was held back, or has been silenced since it paged."""
         if alarm.held:
             return True
@@ -193,21 +193,21 @@ class EndpointsView:
     def is_quiet(self, part: Part) -> bool:
         return part.source in self._quiet_names or (bool(part.name) and is_chosen(self._quiet_names, part.name, ""))
 
-    def _is_recovering(self, alarm: AlarmState) -> bool:
+    def _is_recovering(self, alarm: ShownAlarm) -> bool:
         """Whether what an alarm is about is well again, although the alarm has not cleared yet."""
         if alarm.az not in self._state.last_probes or alarm.topic not in ("availability", "latency"):
             return False
         successes, prompt = self._state.in_a_row[alarm.az]
         return (successes if alarm.topic == "availability" else prompt) >= self._needed(alarm)
 
-    def _needed(self, alarm: AlarmState) -> int:
+    def _needed(self, alarm: ShownAlarm) -> int:
         """The good probes in a row that show a recovery. Where only some have failed, one shows nothing."""
         share = alarm.shares[-1] if alarm.shares else None
         if share is None or share == 0:
             return len(self._state.services.steps.get(alarm.az or "", ())) or 1
         return math.ceil(min(SUCCESSES_AFTER_PARTIAL, SUCCESSES / max(1 - share, 0.01)))
 
-    def _why(self, alarm: AlarmState) -> str:
+    def _why(self, alarm: ShownAlarm) -> str:
         if alarm.topic == "availability" and alarm.az in self._state.errors:
             return self._state.errors[alarm.az][1]
         return self._state.cause_of(alarm) or f"{alarm.name} fires"
@@ -249,7 +249,7 @@ class EndpointsView:
         elif tile.tone == "warn":
             tile.word = f"{tile.figure} up"
 
-    def _show_alarm(self, tile: Tile, alarm: AlarmState, p99_ms: float | None) -> None:
+    def _show_alarm(self, tile: Tile, alarm: ShownAlarm, p99_ms: float | None) -> None:
         if self._is_recovering(alarm):
             tile.figure, tile.caption, tile.is_recovering = "recovering", "its alarm has not cleared yet", True
         elif alarm.topic == "latency":

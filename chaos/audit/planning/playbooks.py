@@ -241,7 +241,8 @@ def _method(experiment: Experiment, layout: Layout, timeout_s: float) -> tuple[D
         action |= _on_link(experiment)
     action["for"] = _length_s(experiment, layout, timeout_s)
     if _fills_many_times(experiment, layout):
-        action |= {"for": max(REFILLING_S, math.ceil(EXPOSED_WRITES / _route_rate(layout))), "with": {"every": REFILL_EVERY_S}}
+        action["for"] = max(REFILLING_S, math.ceil(EXPOSED_WRITES / _route_rate(layout)))
+        action["with"] = {"every": REFILL_EVERY_S}
     if experiment.fault == "power-off" and layout.traffic.journeys and not experiment.uses_client(layout):
         # Journeys write too seldom for chance to put a write between two syncs of a store.
         action["when"] = {"event": "acknowledgement", "within": BRIEF_S, "otherwise": "inject"}

@@ -17,7 +17,7 @@ from canaries.incidents.events import GameDayIncidents, incident_id
 from canaries.model.practice import Round
 from canaries.notify.file import load
 from canaries.notify.notices import Notice, Present
-from canaries.notify.notifier import Notifier, Result
+from canaries.notify.notifier import Notifier
 from canaries.notify.outbox import STANDS_S
 from canaries.notify.silences import NotSilenced, Silence, silence
 from chaos.planning.prepare import Prepared
@@ -25,7 +25,7 @@ from reports.judges.alerts.selector import is_of_canaries
 from reports.judges.drill import secrecy
 from reports.rundir import Event
 from reports.rundir.events import unchecked
-from reports.rundir.vocabulary.alarms import AlarmEvent
+from reports.rundir.vocabulary.alarms import AlarmEvent, DeliveryOutcome
 
 AROUND_S: Final = 360.0
 """Time allowed beyond ``safety.max-duration`` to deploy and verify."""
@@ -90,7 +90,7 @@ class Receivers:
             if it.receiver.name in self._behind or not it.end().ok:
                 self._say(f"the silence {it.id} stays at {it.receiver.name} until it expires")
 
-    def _report(self, receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
+    def _report(self, receiver: str, result: DeliveryOutcome, notices: Sequence[Notice], why: str) -> None:
         if result in ("left", "given-up"):
             self._behind.add(receiver)
         self._say(sentence(receiver, result, notices, why))
@@ -104,7 +104,7 @@ def tell_of_round(name: str, ended: Round, out: Console) -> None:
     if not ended.problem:
         return
 
-    def report(receiver: str, result: Result, notices: Sequence[Notice], why: str) -> None:
+    def report(receiver: str, result: DeliveryOutcome, notices: Sequence[Notice], why: str) -> None:
         out.print(sentence(receiver, result, notices, why), markup=False, highlight=False, soft_wrap=True)
 
     watched, now = f"game day {ended.schedule}", time.time()

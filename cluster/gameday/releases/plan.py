@@ -12,7 +12,6 @@ from blackstart.nodes import NodeRef
 from cluster.runtime.releases import Release
 from reports.rundir.vocabulary.database import DeploymentState
 
-State = DeploymentState
 Order = Literal["go", "pause", "abort"]
 Batch = Literal["node", "rack", "zone"]
 
@@ -49,7 +48,7 @@ class Deployment(msgspec.Struct, kw_only=True):
     waves: list[Wave]
     limits: RollbackLimits
     patience_s: float
-    state: State = "rolling"
+    state: DeploymentState = "rolling"
     wave: int = 0
     baked_s: float = 0.0
     waited_s: float = 0.0

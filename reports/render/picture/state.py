@@ -62,7 +62,7 @@ class ShownFault:
 
 
 @dataclass(slots=True)
-class AlarmState:
+class ShownAlarm:
     """One alarm: whether it is on, and since when."""
 
     name: str
@@ -162,7 +162,7 @@ class SystemState:
     faults: dict[str, ShownFault] = field(default_factory=dict)
     _names: dict[str, str] = field(default_factory=dict)
     """Unique display name by event name: successive faults may share a name."""
-    alarms: dict[str, AlarmState] = field(default_factory=dict)
+    alarms: dict[str, ShownAlarm] = field(default_factory=dict)
     firings: deque[Firing] = field(default_factory=lambda: deque(maxlen=FIRINGS_MAX))
     canaries_ended: bool = False
     window_s: float = 0.0
@@ -311,7 +311,7 @@ class SystemState:
     def _on_alarm(self, t: float, event: AlarmEvent) -> None:
         name, state = str(event["name"]), str(event["state"])
         az = event.get("az") or event.get("endpoint") or None
-        alarm = self.alarms.setdefault(name, AlarmState(name, None if az is None else str(az)))
+        alarm = self.alarms.setdefault(name, ShownAlarm(name, None if az is None else str(az)))
         shares = event.get("shares") or []
         alarm.shares = tuple(None if share is None else float(share) for share in shares)
         alarm.why = str(event.get("why") or "")[:300]
@@ -351,12 +351,12 @@ class SystemState:
         """Active faults, oldest first, except deploy and grow: a deployment reports its own nodes."""
         return [fault for fault in self.faults.values() if fault.active and fault.kind not in ("deploy", "grow")]
 
-    def firing(self) -> list[AlarmState]:
+    def firing(self) -> list[ShownAlarm]:
         """Alarms that are on, and not unverified: the regional one first, and warnings last."""
         firing = [alarm for alarm in self.alarms.values() if alarm.on and not alarm.is_unverified]
         return sorted(firing, key=lambda alarm: (alarm.severity == "warning", alarm.az is not None, alarm.name))
 
-    def unverified(self) -> list[AlarmState]:
+    def unverified(self) -> list[ShownAlarm]:
         return [alarm for alarm in self.alarms.values() if alarm.is_unverified]
 
     def latest_fault(self, told: str) -> ShownFault:

@@ -16,7 +16,7 @@ from reports.judges.metrics import percentile
 from reports.judges.words.wording import declared_zones
 from reports.render.picture.recent import RecentProbes
 from reports.render.picture.shares import milliseconds, shown, tone_of
-from reports.render.picture.state import DARK, ROT, AlarmState, SystemState
+from reports.render.picture.state import DARK, ROT, ShownAlarm, SystemState
 from reports.rundir import NodeInfo
 
 FAULTS_SAID_MAX: Final = 2
@@ -160,12 +160,12 @@ class Picture:
             return f"Zone {az}", f"zone {az}"
         return az, az
 
-    def _alarm(self, az: str) -> AlarmState | None:
+    def _alarm(self, az: str) -> ShownAlarm | None:
         if not self._judged:
             return None
         return next((alarm for alarm in self._state.firing() if alarm.az == az), None)
 
-    def _troubles(self, nodes: list[NodeInfo], alarm: AlarmState | None) -> list[str]:
+    def _troubles(self, nodes: list[NodeInfo], alarm: ShownAlarm | None) -> list[str]:
         """The faults in a zone and how long they have lasted, or else its alarm."""
         names = {node.name for node in nodes}
         faults = [fault for fault in self._faults if names.intersection(fault.targets)]

@@ -8,12 +8,14 @@ from typing import Any, Literal, NotRequired, TypedDict
 from reports.rundir.vocabulary import Times
 
 AlarmState = Literal["fired", "cleared"]
-AlarmSeverity = Literal["critical", "warning"]
+Severity = Literal["critical", "warning"]
 IncidentKind = Literal["outage", "job", "data", "certificate", "monitor"]
+"""Alarms of different kinds never share an incident. ``outage`` is trouble with availability, latency or traffic."""
 IncidentStep = Literal["critical", "customers", "whole"]
 IncidentChange = Literal["began", "worse", "grew", "acknowledged", "recovered", "over"]
 NoticeState = Literal["fired", "cleared", "heartbeat", "test", "began", "ended"]
-Delivery = Literal["told", "failing", "given-up", "left"]
+"""The last two are of faults and game days."""
+DeliveryOutcome = Literal["told", "failing", "given-up", "left"]
 """``failing``: it is tried again. ``left``: the canaries ended first."""
 AlertState = Literal["pending", "firing", "inactive"]
 AlertmanagerState = Literal["active", "silenced", "inhibited", ""]
@@ -110,7 +112,7 @@ class AlarmDetails(Times, total=False):
     labels: Mapping[str, str]
     # Of canaries that are left running:
     annotations: Mapping[str, str]
-    severity: AlarmSeverity
+    severity: Severity
     topic: str
     endpoint: str
     title: str
@@ -200,7 +202,7 @@ class ToldNotice(TypedDict):
 class NotifyEvent(Times):
     event: NotRequired[Literal["notify"]]
     receiver: str
-    result: Delivery
+    result: DeliveryOutcome
     why: str
     notices: Sequence[ToldNotice]
     """Empty where it was a heartbeat."""

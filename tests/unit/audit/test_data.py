@@ -197,3 +197,13 @@ def test_a_known_image_wins_over_a_protocol_that_it_also_speaks():
         ("postgres", 9005),
         ("mysql", 9004),
     ]
+
+
+@pytest.mark.parametrize("pages", [0, 3, 40])
+def test_a_disk_fills_for_enough_writes_however_many_routes_share_the_load(pages):
+    traffic = replace(WITH_FILES.traffic, urls=[f"http://web/page/{number}" for number in range(pages)])
+    layout = replace(WITH_FILES, traffic=traffic, journeys_data={("client", "/data")})
+    played = playbooks.playbook(Experiment("disk-full", "client"), layout, 10, 30)
+    (filling,) = played["method"]
+    assert "every" in filling["with"]
+    assert filling["for"] * played["load"]["rate"] / (pages + 1) >= playbooks.EXPOSED_WRITES

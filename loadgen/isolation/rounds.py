@@ -13,6 +13,7 @@ from contextlib import ExitStack, contextmanager
 from random import Random
 from typing import NamedTuple
 
+from blackstart._shared.command_line.broken_pipe import deferred_signals
 from blackstart.errors import BlackstartError, Deviation
 from blackstart.history import Call
 from loadgen.isolation.database import Conflict, Database, Session
@@ -45,16 +46,26 @@ class Transaction(NamedTuple):
 
 @contextmanager
 def scratch_table(database: Database, table: str) -> Iterator[None]:
-    with database.session() as execute:
-        execute(f"CREATE TABLE {table} (id integer PRIMARY KEY, list text NOT NULL){database.dialect.table_options}")
-    try:
+    columns = "id integer PRIMARY KEY, list text NOT NULL"
+    with ExitStack() as stack:
+        with deferred_signals() as received:  # or nobody would know whether the table was made
+            _run(database, f"CREATE TABLE {table} ({columns}){database.dialect.table_options}")
+            stack.callback(_drop, database, table)
+        if received:
+            raise KeyboardInterrupt
         yield
-    finally:
-        try:
-            with database.session() as execute:
-                execute(f"DROP TABLE {table}")
-        except BlackstartError as error:
-            raise Deviation(error.message, hint=f"The table is left behind. Remove it: DROP TABLE {table}") from None
+
+
+def _drop(database: Database, table: str) -> None:
+    try:
+        _run(database, f"DROP TABLE {table}")
+    except BlackstartError as error:
+        raise Deviation(error.message, hint=f"The table is left behind. Remove it: DROP TABLE {table}") from None
+
+
+def _run(database: Database, statement: str) -> None:
+    with database.session() as execute:
+        execute(statement)
 
 
 def run_rounds(database: Database, table: str, level: str) -> list[Transaction]:

@@ -94,3 +94,22 @@ def signals_interrupt() -> Iterator[None]:
             yield
     finally:
         signal.signal(signal.SIGTERM, before)
+
+
+@contextmanager
+def deferred_signals() -> Iterator[list[int]]:
+    """Record the first termination signal; a second one interrupts."""
+    got: list[int] = []
+
+    def note(number: int, frame: object) -> None:
+        if got:
+            raise KeyboardInterrupt
+        got.append(number)
+
+    hangup = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]  # ignored under nohup
+    before = {number: signal.signal(number, note) for number in (signal.SIGINT, signal.SIGTERM, *hangup)}
+    try:
+        yield got
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import json
-import signal
 import time
-from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from blackstart._shared.command_line.broken_pipe import deferred_signals
 from blackstart._shared.command_line.options import AsJson, ClusterOption, ForceOption
 from blackstart._shared.command_line.terminal import console
 from blackstart._shared.phrases import shortened
@@ -150,25 +149,6 @@ def drive(made: Cluster, fleet: RealFleet, it: Deployment) -> None:
         say("there were no requests, so error rate and latency could not be judged")
     if it.state == "stuck":
         say(way_on(made))
-
-
-@contextlib.contextmanager
-def deferred_signals() -> Iterator[list[int]]:
-    """Record the first termination signal; a second one interrupts."""
-    got: list[int] = []
-
-    def note(number: int, frame: object) -> None:
-        if got:
-            raise KeyboardInterrupt
-        got.append(number)
-
-    hangup = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]  # ignored under nohup
-    before = {number: signal.signal(number, note) for number in (signal.SIGINT, signal.SIGTERM, *hangup)}
-    try:
-        yield got
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
 
 
 def way_on(made: Cluster) -> str:

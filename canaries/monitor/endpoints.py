@@ -110,7 +110,8 @@ def plan_of(
         "watch_file": str(Path(watch_file).absolute()) if watch_file and watch_file != "-" else None,
     }
     is_many = len(endpoints) > NAMED_MAX and not places
-    title = str(extra["name"]) or f"Canaries at {counted(len(endpoints), EACH) if is_many else subject}"
+    probed = f"Canaries at {counted(len(endpoints), EACH) if is_many else subject}"
+    title = str(extra["name"]) or (probed if endpoints or places else "Customers' requests")
     return Plan(playbook="canaries", title=title, tags=["canaries"], checks=[], extra=extra)
 
 

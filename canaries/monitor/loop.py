@@ -324,7 +324,7 @@ class MonitorLoop:
 
         self.terminal.console.print(f"canaries watch {self.canary_run.watched.name}; Ctrl-C ends", highlight=False)
         if sources := sorted(self.board.sources.sources):
-            self.terminal.console.print(f"they also read {named('source', sources)}", highlight=False, markup=False)
+            self.terminal.console.print(f"they read {named('source', sources)}", highlight=False, markup=False)
         if self.board.windows.length_s > LONG_S:
             length = format_duration(self.board.windows.length_s)
             self.terminal.log(f"alarms are watched from now on; the first figures come in {length}")

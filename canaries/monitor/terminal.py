@@ -56,9 +56,9 @@ class Terminal:
             self.log(self._silent.get(az, f"{board.each} {az} answers again"))
 
     def log_window(self, board: AlarmBoard) -> None:
-        """Print the newest window, unless that is done."""
+        """Print the newest window, unless that is done, or nothing is probed."""
         window = board.last
-        if window is None or window is self._shown:
+        if window is None or window is self._shown or not board.zones:
             return
         self._shown = window
         is_late = self._host.now_s() - window.end_s > LATE_S

@@ -110,6 +110,8 @@ class CanaryFleet:
             self._programs[SERVICES] = SERVICES_PROGRAM
         self.finished: dict[str, dict[str, Any]] = {}
         self._ready: set[str] = set()
+        self.ready_s: float | None = None
+        """When the last of them became ready, on the boot clock. It sends its first probes at once."""
         self._early: list[Probe] = []
         """Those that were read while waiting for the canaries to be ready."""
         self._credentials = credentials
@@ -219,7 +221,7 @@ class CanaryFleet:
                 if isinstance(entry, Probe):
                     found.append(entry)
                 elif entry["event"] == "ready":
-                    self._take_ready(az)
+                    self._take_ready(az, entry["boot"])
                 elif entry["event"] == "finished":
                     self.finished[az] = entry
                 elif entry["event"] in ("condition", "note", "undecided", "stall", "job-run"):
@@ -229,8 +231,9 @@ class CanaryFleet:
     def _lines(self, az: str) -> list[bytes]:
         return self._tails[az].lines() if az in self._tails else []
 
-    def _take_ready(self, az: str) -> None:
+    def _take_ready(self, az: str, at_s: float) -> None:
         self._ready.add(az)
+        self.ready_s = max(at_s, self.ready_s or at_s)
         if self._ready >= self._programs.keys():
             self._secret.unlink(missing_ok=True)
             self._orders.unlink(missing_ok=True)

@@ -234,7 +234,7 @@ class MonitorLoop:
             endpoints,
             entries,
             watchlist,
-            begin_s=self.host.now_s(),
+            begin_s=self.fleet.ready_s if earlier is None and self.fleet.ready_s else self.host.now_s(),
             grace_s=grace_s,
             judged=self._keep,
             others=self.mode.alarms,

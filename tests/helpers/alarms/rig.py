@@ -48,6 +48,7 @@ class CanaryRig:
             events=[],
             probes=self._take,
             died=lambda: None,
+            ready_s=None,
         )
 
     def _take(self) -> list[Probe]:

@@ -333,3 +333,11 @@ def test_an_endpoint_that_hangs_delays_no_other_and_a_plain_url_says_how(serve, 
     assert (code, result["good"] > 5, result["probes"] - result["good"] > 5) == (0, True, True)
     assert blackstart.call("canaries", f"--endpoint={url}")[0] == 2
     assert "--endpoint get:URL" in blackstart.said()
+
+
+def test_the_first_probe_is_stored_too(serve, watch, tmp_path):
+    watch({"name": "well", "http": serve()}, interval=10)
+    blackstart = Blackstart(tmp_path, "local", cwd=tmp_path)
+    _, summary = blackstart.call("canaries", "--watch=watch.yaml", "--seconds=2", "--json")
+    _, shown = blackstart.call("canaries", "--show=latest", "--json")
+    assert [row["ok"] for row in shown["rows"]] == [summary["probes"]] == [1]

@@ -55,8 +55,9 @@ class Rig:
         self.series = Series(self.files / "series.sqlite", lambda: self.now)
         self.overview = Overview(self.files, ENDPOINTS, "t")
         fleet: Any = SimpleNamespace(
-            zones=("here",), endpoints=ENDPOINTS, interval_s=1.0, grace_s=0.0, events=[], probes=lambda: self.probes
-        )
+            zones=("here",), endpoints=ENDPOINTS, interval_s=1.0, grace_s=0.0, events=[], probes=lambda: self.probes,
+            ready_s=None,
+        )  # fmt: skip
         nobody: Any = SimpleNamespace(look=lambda probes: None, faults=tuple)
         self.watch = MonitorLoop(
             fleet, nobody, self.run, self.series, 300.0, 0.9, probing=Probing(excusing=True), overview=self.overview

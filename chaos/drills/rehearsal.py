@@ -26,6 +26,7 @@ from chaos.playbook.model import Expect
 from chaos.playbook.probes import Hypothesis
 from chaos.systems.journeys import read_journeys
 from chaos.systems.subject import ResolvedTargets
+from reports.judges.harm.work import is_work
 from reports.rundir import Event, Verdict
 from reports.rundir.clock import boot_s
 
@@ -38,6 +39,8 @@ RELAPSE_MARGIN = 1.5
 RESTART_S = 10.0
 """The least time that a project gets to come back after a restart."""
 REPAIR_S = 45.0
+CATCHING_UP = 3
+"""Workers get so many times their journey's ``within`` to work off what has piled up in an incident."""
 FAULT_S = 900.0
 LOOK_S = 0.2
 RESTARTS = (
@@ -54,6 +57,7 @@ class ScriptedPlayer:
     def __init__(self, handover: Handover, well_for_s: float, within_s: float = 0.0) -> None:
         """``within_s`` is how long work may take before it is overdue."""
         self._harm_s = HARM_S + within_s
+        self._catching_up_s = CATCHING_UP * within_s
         self.start_s = handover.start_s
         self._well_for_s = well_for_s
         self.problem = ""
@@ -61,11 +65,14 @@ class ScriptedPlayer:
         self.gives_up = threading.Event()
         self._handover = handover
         self._seen: set[str] = set()
+        self._awaited_routes: list[str] = []
         self._is_over = False
 
     def hear(self, event: Event) -> None:
         if event["event"] in ("fault", "incident"):
             self._seen.add(event["state"])
+        if event["event"] == "awaited":
+            self._awaited_routes = [*event["harmed"], *event["unknown"]]
         self._is_over |= event["event"] == "phase" and event["phase"] in ("steady-after", "rollback")
 
     def awaits(self, states: Sequence[str], limit_s: float) -> bool:
@@ -88,7 +95,9 @@ class ScriptedPlayer:
                 self._handover.take(step)
             except PlatformError as error:  # a service that it awaits may stay unhealthy, and yet the load recovers
                 self.problem = error.message
-        return self.awaits(["mitigated"], patience_s + self._well_for_s)
+        if self.awaits(["mitigated"], patience_s + self._well_for_s):
+            return True
+        return all(map(is_work, self._awaited_routes)) and self.awaits(["mitigated"], self._catching_up_s)
 
 
 class Outcome(NamedTuple):
@@ -236,7 +245,7 @@ class Rehearsal:
         changes = {
             "drill": written.drill_settings.model_copy(update={"well_for": well_for_s, "hidden": False}),
             "expect": Expect(),
-            "steady_state_hypothesis": Hypothesis(within=REPAIR_S),
+            "steady_state_hypothesis": Hypothesis(within=REPAIR_S + CATCHING_UP * _within_s(prepared)),
             "safety": written.safety.model_copy(update={"max_duration": 2 * FAULT_S}),
         }
         faults = [action for action in plan.actions if action.kind != "human"]

@@ -31,6 +31,8 @@ BASELINE_S: Final = 120.0
 """The longest baseline."""
 LOOK_BACK_S: Final = 30
 """How far back to look for requests that are still unanswered, and for lines that have come late."""
+HELD_UP_S: Final = 5
+"""For so long after a backlog, its route is in doubt. A read that shows one write done hides that others still wait."""
 FAILED: Final = "failed"
 """The error of a request, if the statistics do not say which it was."""
 
@@ -94,8 +96,8 @@ class RecoveryWatch:
         self._start_boot_s = now_boot_s - clock.now()
         self._overdue_after = _overdue_after(self.baselines, before)
         self._usual_wait_s = max((backlog.waited_s for _, backlog in _backlogs_in(before)), default=0.0)
-        self._held_up: set[str] = set()
-        """The routes whose work waits. That is no harm until it is overdue, but no recovery either."""
+        self._held_up_at: dict[str, int] = {}
+        """By route, when its work last waited. That is no harm until it is overdue, but no recovery either."""
         self._lines: dict[tuple[object, ...], Line] = {}
         """Those that were judged."""
         self._recovery = Recovery(self.baselines, self.since, calm_s, rare_routes_s=calm_s or math.inf)
@@ -114,7 +116,8 @@ class RecoveryWatch:
         for at in range(self.until, max(by_second, default=0)):
             self._judge(at, [*late, *by_second[at]], self._overdue(at, by_second))
             late = []
-        return self._recovery.assessment(self._recovery.second_of(self.until)).doubting(self._held_up)
+        held_up = [route for route, at in self._held_up_at.items() if at >= self.until - HELD_UP_S]
+        return self._recovery.assessment(self._recovery.second_of(self.until)).doubting(held_up)
 
     def requests(self) -> Requests:
         """All that were judged."""
@@ -129,8 +132,9 @@ class RecoveryWatch:
         waiting = overdue + sum(line["skipped"] for line in new.values())
         requests = self._requests_in(list(new.values()))
         self._recovery.add(self._recovery.second_of(at), requests, of_no_route=RequestCounts(waiting, slow=waiting))
-        if lines:
-            self._held_up = {route for route, backlog in _backlogs_in(lines) if backlog.is_unusual(self._usual_wait_s)}
+        for route, backlog in _backlogs_in(list(new.values())):
+            if backlog.is_unusual(self._usual_wait_s):
+                self._held_up_at[route] = at
         self.until = at + 1
 
     def _overdue(self, at: int, by_second: Mapping[int, Sequence[Line]]) -> int:

@@ -34,3 +34,14 @@ def test_a_line_that_comes_late_counts_once():
 
 def test_requests_that_are_never_sent_are_harm():
     assert watch_of([line(at, ok=10) | {"skipped": 10} for at in range(10, 15)]).look().state is State.HARMED
+
+
+def test_a_backlog_keeps_its_route_in_doubt_across_a_gap_and_no_longer():
+    lines, states = [], {}
+    watch = watch_of(lines)
+    for at in range(10, 40):
+        backlogs = {"backlogs": {"work of POST /": [20, 15.0]}} if at in (12, 15) else {}
+        lines.append(line(at, ok=10) | backlogs)
+        states[at] = watch.look().state
+    doubted = [at for at, state in states.items() if at > 11 and state is not State.HEALTHY]
+    assert doubted == list(range(13, 21))

@@ -1,6 +1,7 @@
 """The deck that is made for a project, and the draw from it."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +12,7 @@ from chaos.audit.model.layout import Layout, Service, Store, Traffic
 from chaos.drills.deck import DeckMaker
 from chaos.drills.deck_files import deck_files
 from chaos.drills.draw import Deck, Proof, keep_proofs
-from chaos.drills.rehearsal import seeds_of
+from chaos.drills.rehearsal import ScriptedPlayer, seeds_of
 from chaos.playbook import load
 from chaos.systems import file as target_file
 from tests.helpers.places import ROOT
@@ -104,3 +105,11 @@ def test_a_solution_cannot_name_another_project(tmp_path):
     path.write_text(path.read_text().replace("restart", "--project-name=production", 1))
     with pytest.raises(InputError, match="begin with one of"):
         load(str(path), Variables())
+
+
+@pytest.mark.parametrize(("route", "waits_s"), [("work of POST /", [16, 90]), ("POST /", [16])])
+def test_a_rehearsal_gives_workers_time_for_their_backlog(route, waits_s):
+    player, waited_s = ScriptedPlayer(SimpleNamespace(start_s=1, take=print), well_for_s=6, within_s=30), []
+    player.awaits = lambda states, limit_s: waited_s.append(limit_s)
+    player.hear({"event": "awaited", "harmed": [route], "unknown": []})
+    assert (bool(player.cures_with([], patience_s=10)), waited_s) == (False, waits_s)

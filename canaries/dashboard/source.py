@@ -65,8 +65,8 @@ SIGNS: Final = (
     "canaries/series.sqlite-wal",
 )
 """Files that only a run's controller writes or touches."""
-SWEEP: Final = "sweep-"
-"""Files of the final reads lie among those of the load, and are none of it."""
+NOT_LOAD: Final = ("sweep-", "progress")
+"""Files of the final reads, and of what they wait for, lie among those of the load."""
 
 Heard = Callable[[Probe, PageState], object]
 
@@ -253,7 +253,7 @@ class Follower:
         """Open a tail reader for each new ``<kind>/<az>.jsonl``, except rotated files; return all readers by zone."""
         for path in sorted((self.path / kind).glob("*.jsonl")):
             az = path.name.removesuffix(".jsonl")
-            if az not in tails and "." not in az and not az.startswith(SWEEP):
+            if az not in tails and "." not in az and not az.startswith(NOT_LOAD):
                 tails[az] = Tail(path, LAST_BYTES)
         return sorted(tails.items())
 

@@ -545,6 +545,7 @@ def details(verdict: Verdict) -> list[str]:
         sentences.append(f"{wrong} wrong.")
     if verdict.availability.overall is not None:
         sent = counted(verdict.load.operations, "request" if has_routes(verdict) else "operation")
+        sent += " and jobs" if verdict.load.overdue else ""
         succeeded = f"{percent(verdict.availability.overall)} of the load's {sent} succeeded"
         sentences.append("; ".join(filter(None, [succeeded, failures(verdict)])) + ".")
     return sentences

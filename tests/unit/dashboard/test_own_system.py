@@ -2,11 +2,13 @@
 
 import json
 import re
+from contextlib import closing
 
 import pytest
 
 from canaries.dashboard.board import Board
-from canaries.dashboard.source import ShownRun
+from canaries.dashboard.source import Follower, ShownRun
+from loadgen.journey.driver import PROGRESS
 from reports.rundir import NodeInfo, Plan, RunDir
 
 RULES = [{"name": name, "labels": {}, "query": "up", "for_s": 0, "interval_s": 1} for name in ("ShopDown", "Disk")]
@@ -97,3 +99,13 @@ def test_it_says_what_waits_and_for_how_long(tmp_path, work, waited_s, said):
     later = {"routes": {"GET /": WELL, "POST /orders": WELL} | work, "backlogs": {WORK: [51, waited_s]}}
     banner, text = shown(tmp_path, {"event": "phase", "phase": "steady-after", "state": "begin"}, later=later)
     assert (banner.sentence, "51 writes wait" in text) == (said, waited_s > 2)
+
+
+def test_what_the_final_reads_wait_for_is_no_unreadable_load(tmp_path):
+    run = RunDir.create(tmp_path, "day", 1)
+    run.write_plan(Plan(playbook="day", start_boot_s=1.0))
+    run.load.mkdir(exist_ok=True)
+    (run.load / PROGRESS).write_text('"waiting 13 s for work in the background"\n')
+    with closing(Follower(run.path)) as follower:
+        follower.look()
+        assert follower.unreadable == 0

@@ -5,7 +5,10 @@ x-python: &python
   depends_on: [redis, rabbitmq]
 services:
   rabbitmq: {image: "${RABBITMQ_IMAGE}", hostname: rabbitmq, volumes: [/data]}
-  redis: {image: "${IMAGE}", command: redis-server --protected-mode no}
+  redis:
+    image: ${IMAGE}
+    command: redis-server --protected-mode no
+    labels: {blackstart.cache: "false"}  # it holds the invoices, although it has no volume
   web:
     <<: *python
     command: python3 -m waitress --port 8000 invoices:web

@@ -23,6 +23,7 @@ from canaries.alarms.evaluation import ZONE
 from canaries.metrics.export import built_in, exported
 from canaries.metrics.grafana import dashboard
 from canaries.model.operations import STEPS
+from chaos.commands.which_run import RUNS
 from chaos.machines.errors import tail
 from chaos.playbook.model import CanarySpec
 from cluster.node.metrics import METRICS_PORT
@@ -84,7 +85,7 @@ def start(cluster: Cluster, *, observes: bool, game_day_every: str | None = None
         write(cluster, directory, at)
         programs |= _of_prometheus(directory, at) | _of_our_own(cluster, directory, at)
     if game_day_every:
-        programs[GAME_DAYS] = _game_days(cluster, directory, game_day_every)
+        programs[GAME_DAYS] = _game_days(cluster, game_day_every)
     urls = {name: f"http://{address}" for name, address in at._asdict().items() if name in programs}
     is_ready: dict[str, Callable[[], bool]] = {BALANCER: lambda: balanced(cluster.id) is not None}
     is_ready |= {name: partial(_answers, url + READY[name]) for name, url in urls.items()}
@@ -118,8 +119,13 @@ def _of_our_own(cluster: Cluster, directory: Path, at: Addresses) -> dict[str, l
     return programs
 
 
-def _game_days(cluster: Cluster, directory: Path, every: str) -> list[str]:
-    options = [f"--cluster={cluster.id}", "--force", f"--every={every}", "--keep-going", f"--out={directory}/rounds"]
+def rounds_of(cluster: Cluster) -> Path:
+    """Where its scheduled game days are recorded. They outlast it, and a hold that they leave stops no other run."""
+    return RUNS.absolute() / f"rounds-{cluster.id}"
+
+
+def _game_days(cluster: Cluster, every: str) -> list[str]:
+    options = [f"--cluster={cluster.id}", "--force", f"--every={every}", "--keep-going", f"--out={rounds_of(cluster)}"]
     return [sys.executable, "-m", "chaos.cli", "suite", str(ROUND), *options]
 
 

@@ -121,6 +121,9 @@ def up(
         for text in observers.left_out() if observe else ():
             console().print(text, markup=False, soft_wrap=True)
         announce(made, time.monotonic() - begun, observes=observe, as_json=as_json)
+        if game_day_every:
+            said = f"A game day is played in a minute, and then every {game_day_every}: {observers.rounds_of(made)}"
+            console().print(said, markup=False, soft_wrap=True)
 
 
 def check_game_days(every: str, runtime: Runtime, topology: Topology, *, observes: bool) -> None:
@@ -158,7 +161,7 @@ def removed_at_the_end(made: Cluster) -> Iterator[None]:
     try:
         with suppress(KeyboardInterrupt):
             yield
-            console().print("Ctrl-C removes everything.")
+            console().print("Ctrl-C removes the cluster.")
             while made.state_dir.exists():
                 time.sleep(0.5)
     finally:

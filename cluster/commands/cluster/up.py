@@ -120,10 +120,7 @@ def up(
     with removed_at_the_end(made) if stay else nullcontext():
         for text in observers.left_out() if observe else ():
             console().print(text, markup=False, soft_wrap=True)
-        announce(made, time.monotonic() - begun, observes=observe, as_json=as_json)
-        if game_day_every:
-            said = f"A game day is played in a minute, and then every {game_day_every}: {observers.rounds_of(made)}"
-            console().print(said, markup=False, soft_wrap=True)
+        announce(made, time.monotonic() - begun, game_day_every, observes=observe, as_json=as_json)
 
 
 def check_game_days(every: str, runtime: Runtime, topology: Topology, *, observes: bool) -> None:
@@ -137,7 +134,7 @@ def check_game_days(every: str, runtime: Runtime, topology: Topology, *, observe
         raise InputError("--game-day-every needs a cluster of one region, on the runtime docker or local")
 
 
-def announce(made: Cluster, took_s: float, *, observes: bool, as_json: bool) -> None:
+def announce(made: Cluster, took_s: float, game_day_every: str | None, *, observes: bool, as_json: bool) -> None:
     if as_json:
         watching = keeper_of(made.id) if observes else None
         more = {"observers": watching.urls} if watching else {}
@@ -146,6 +143,11 @@ def announce(made: Cluster, took_s: float, *, observes: bool, as_json: bool) -> 
     results().print(f"[bold green]{made.id}[/] serves after {took_s:.1f} s on {made.kind}: {len(made.nodes)} nodes")
     show_reach(made, address_of(made))
     show_observers(made.id)
+    if game_day_every:
+        from cluster.supervisor.observers import rounds_of
+
+        said = f"A game day is played in a minute, and then every {game_day_every}: {rounds_of(made)}"
+        results().print(said, markup=False, soft_wrap=True)
     if observes:
         faults = (f"  blackstart fault inject {fault} --cluster {made.id}" for fault in TO_TRY)
         results().print("\n".join(["\nTry, and look at the dashboard:", *faults, ""]), markup=False, soft_wrap=True)

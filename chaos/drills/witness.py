@@ -10,6 +10,7 @@ import time
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from itertools import takewhile
 from typing import Any
 
 import docker.errors
@@ -94,17 +95,22 @@ class CopyWitness:
         self._is_closed = True
 
     def _conclude(self, service: str, happenings: list[Happening]) -> None:
-        containers, earlier = self._containers[service], self._settings.get(service)
-        before = len(containers)
-        for happening in happenings:
-            if happening.action == "destroy":
-                containers.discard(happening.container)
-            elif happening.settings is not None:
-                containers.add(happening.container)
-                self._settings[service] = happening.settings
+        # A quick repair follows the fault without a pause, and is compared with what the fault has left.
+        of_the_fault = list(takewhile(lambda happening: self._is_own(happening.wall), happenings))
+        self._keep_track(service, of_the_fault)
+        earlier, before = self._settings.get(service), len(self._containers[service])
+        self._keep_track(service, happenings[len(of_the_fault) :])
         theirs = [happening for happening in happenings if not self._is_own(happening.wall)]
         if theirs:
-            self._record(step_from(service, theirs, earlier, (before, len(containers))))
+            self._record(step_from(service, theirs, earlier, (before, len(self._containers[service]))))
+
+    def _keep_track(self, service: str, happenings: list[Happening]) -> None:
+        for happening in happenings:
+            if happening.action == "destroy":
+                self._containers[service].discard(happening.container)
+            elif happening.settings is not None:
+                self._containers[service].add(happening.container)
+                self._settings[service] = happening.settings
 
     def _is_own(self, wall: float) -> bool:
         return any(since <= wall <= until for since, until in self._own_periods)

@@ -1,5 +1,6 @@
 """What is recorded of a drill's players."""
 
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -95,3 +96,15 @@ def test_a_reload_is_a_step_and_a_later_crash_is_none(stop_signal, kinds):
         witness.follow([{"Type": "container", "Action": action, "Actor": actor, "timeNano": at_s * 1e9}])
     witness.close()
     assert [step["kind"] for step in steps] == kinds
+
+
+def test_a_repair_right_after_the_fault_is_compared_with_what_the_fault_has_deployed():
+    steps, api = [], SimpleNamespace(containers=lambda **_: [])
+    witness = CopyWitness(SimpleNamespace(id="copy", project=PROJECT), api, lambda _, **step: steps.append(step))
+    witness.ignore(["web"])
+    witness._add("web", Happening("start", time.time(), "faulty", CHANGED[1]))
+    witness.ignore(())
+    witness._add("web", Happening("destroy", time.time() + 1, "faulty"))
+    witness._add("web", Happening("start", time.time() + 1, "repaired", SETTINGS))
+    witness.look(quiet_s=-2)
+    assert [(step["kind"], step["settings"]) for step in steps] == [("changed", ["DB_HOST"])]

@@ -65,7 +65,7 @@ SIGNS: Final = (
     "canaries/series.sqlite-wal",
 )
 """Files that only a run's controller writes or touches."""
-NOT_LOAD: Final = ("sweep-", "progress")
+NOT_LOAD: Final = ("sweep-", "progress.jsonl")
 """Files of the final reads, and of what they wait for, lie among those of the load."""
 
 Heard = Callable[[Probe, PageState], object]
@@ -253,7 +253,7 @@ class Follower:
         """Open a tail reader for each new ``<kind>/<az>.jsonl``, except rotated files; return all readers by zone."""
         for path in sorted((self.path / kind).glob("*.jsonl")):
             az = path.name.removesuffix(".jsonl")
-            if az not in tails and "." not in az and not az.startswith(NOT_LOAD):
+            if az not in tails and "." not in az and not path.name.startswith(NOT_LOAD):
                 tails[az] = Tail(path, LAST_BYTES)
         return sorted(tails.items())
 

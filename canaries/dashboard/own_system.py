@@ -68,7 +68,8 @@ def _waiting(history: RouteHistory, end_s: float) -> str:
     at_s, backlog = history.backlog
     if at_s <= end_s - 2 * DELAY_S or not backlog.is_unusual(history.usual_wait_s):
         return ""
-    return f"{counted(backlog.writes, 'write waits', 'writes wait')}, the oldest for {span(backlog.waited_s)}"
+    # Overdue writes are not read again, so workers that catch up may have done some of them.
+    return f"up to {counted(backlog.writes, 'write waits', 'writes wait')}, for up to {span(backlog.waited_s)}"
 
 
 def _services(state: PageState) -> list[dict[str, Any]]:

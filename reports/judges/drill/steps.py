@@ -93,7 +93,7 @@ def _waiting(incident: Incident) -> str:
     if not incident.waiting_writes:
         return ""
     waiting = counted(incident.waiting_writes, "write was", "writes were")
-    return f"{waiting} still waiting when the time was up and Blackstart reverted the fault"
+    return f"up to {waiting} still waiting when the time was up and Blackstart reverted the fault"
 
 
 def _lost(incident: Incident) -> str:

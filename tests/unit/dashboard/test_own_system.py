@@ -91,8 +91,8 @@ def test_a_route_without_data_says_why(tmp_path):
     ("work", "waited_s", "said"),
     [
         ({}, 0.5, "The load's requests succeed."),
-        ({}, 12.0, f"The {WORK} piles up: 51 writes wait, the oldest for 12 s."),
-        ({WORK: FAILING}, 12.0, f"The {WORK} is overdue: 51 writes wait, the oldest for 12 s."),
+        ({}, 12.0, f"The {WORK} piles up: up to 51 writes wait, for up to 12 s."),
+        ({WORK: FAILING}, 12.0, f"The {WORK} is overdue: up to 51 writes wait, for up to 12 s."),
     ],
 )
 def test_it_says_what_waits_and_for_how_long(tmp_path, work, waited_s, said):

@@ -59,5 +59,5 @@ class Kind(FaultDescription[OptionsT]):
         return None
 
     def simulate(self, sim: Any, node: str, peers: Sequence[str]) -> Simulated:
-        """Inject a plug-in's fault into a node of the simulation ``sim``. The simulator knows the built-in ones."""
+        """Inject the fault into a node of the simulation ``sim``. Not needed for one that the simulator knows."""
         raise NotImplementedError

@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import shutil
 import time
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +24,8 @@ from chaos.machines.docker.images.local_base import Base
 from chaos.machines.errors import RuntimeFailed
 from chaos.machines.weight.parents import parent_of_load
 
-START_TIMEOUT_S = 20.0
+START_TIMEOUT_S = 120.0
+"""One that fails is noticed at once, so this only ends a hang. A starved or emulated host needs over a minute."""
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"]
 """Mount and file-system ioctls; interfaces and nftables; entering the nodes' namespaces."""
 
@@ -50,8 +52,13 @@ def host_for(api: Any, cluster_id: str, directory: Path | None = None, progress:
     directory.mkdir(mode=0o700, exist_ok=True)
     host = SocketHost(directory / SOCKET)
     if not answers(host):
-        start(api, cluster_id, directory, Images(api, progress).ensure(helper_image()))
-        wait_for(api, f"{cluster_id}-helper", host)
+        image = Images(api, progress).ensure(helper_image())
+        with ExitStack() as undo:
+            # It is privileged, and a caller that gets no host does not know of it.
+            undo.callback(engine.remove, api.remove_container, f"{cluster_id}-helper", force=True)
+            start(api, cluster_id, directory, image)
+            wait_for(api, f"{cluster_id}-helper", host)
+            undo.pop_all()
     return host
 
 
@@ -120,8 +127,13 @@ def wait_for(api: Any, container: str, host: Host) -> None:
     """Wait until the helper container responds; raises :class:`RuntimeFailed` with the end of its log."""
     deadline = time.monotonic() + START_TIMEOUT_S
     while not answers(host):
-        running = api.inspect_container(container)["State"]["Running"]
-        if not running or time.monotonic() > deadline:
-            words = api.logs(container, tail=10).decode(errors="replace")
-            raise RuntimeFailed(f"the helper container for host operations does not work\n{words}")
+        if not api.inspect_container(container)["State"]["Running"]:
+            raise _failure(api, container, "has stopped")
+        if time.monotonic() > deadline:
+            raise _failure(api, container, f"gave no answer in {START_TIMEOUT_S:g} s; try again on a less busy host")
         time.sleep(POLL_S)
+
+
+def _failure(api: Any, container: str, what: str) -> RuntimeFailed:
+    log = api.logs(container, tail=10).decode(errors="replace")
+    return RuntimeFailed(f"the helper container for host operations {what}\n{log}")

@@ -12,6 +12,7 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
+from types import FrameType
 from typing import Any, Final, NamedTuple
 
 import uvicorn
@@ -124,6 +125,11 @@ class Server(uvicorn.Server):
             listener.listen(BACKLOG)
             self._attend(listener)
         self._ready()
+
+    def handle_exit(self, sig: int, frame: FrameType | None) -> None:
+        """A second Ctrl-C would only cut the seconds of a shutdown short, and end it with a traceback."""
+        super().handle_exit(sig, frame)
+        self.force_exit = False
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         for listener in sockets or ():

@@ -1,20 +1,22 @@
 """Idle and slow callers neither use up a server's files, nor keep others out."""
 
 import asyncio
+import signal
 import socket
 import ssl
 import subprocess
 import sys
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
+from starlette.applications import Starlette
 from starlette.requests import ClientDisconnect
 from starlette.responses import Response, StreamingResponse
 from starlette.routing import Route
 
 from blackstart._shared.open_files import raise_open_files_limit
-from blackstart._shared.web.server import BackgroundServer, Limits
+from blackstart._shared.web.server import BackgroundServer, Limits, Server
 from tests.helpers.servers.certificates import chain
 
 HEAD = b"POST /echo HTTP/1.1\r\nHost: here\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n"
@@ -137,3 +139,24 @@ def test_more_callers_than_files(port):
             port.call()
         assert b"404" in port.call(HEAD).recv(999)
         assert len(list(Path(f"/proc/{child.pid}/fd").iterdir())) < 160
+
+
+def test_a_second_ctrl_c_lets_the_application_end_in_order():
+    ended = []
+
+    @asynccontextmanager
+    async def lifespan(_):
+        yield
+        ended.append(True)
+
+    def press_twice():
+        for _ in range(2):
+            asyncio.get_running_loop().call_soon(signal.raise_signal, signal.SIGINT)
+
+    server = Server(Starlette(lifespan=lifespan), press_twice, lifespan="on")
+    before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # the server raises them again when it has ended
+    try:
+        server.run([socket.create_server(("127.0.0.1", 0))])
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert ended

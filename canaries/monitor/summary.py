@@ -49,7 +49,10 @@ def summary(watch: MonitorLoop, *, as_json: bool) -> None:
         refusals = ", ".join(sorted(set(watch.trouble.refusals.values())))
         said = f"{refused} refused or throttled ({refusals}), availability {shown(share)}"
     kept = "those for which the disk had room are" if watch.canary_run.backlog.has_failed else "every one is"
-    print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; {kept} recorded in {run}")
+    if watch.probes:
+        print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; {kept} recorded in {run}")
+    else:
+        print(f"nothing was probed; the records are in {run}")
     for name, requests in overview.served.items():
         print(f"source {name}: {_fate_of(requests)}")
 

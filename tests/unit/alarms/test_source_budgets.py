@@ -83,6 +83,13 @@ def test_errors_spend_the_budget_of_a_source_that_is_merely_named_and_are_in_the
     assert json.loads(capsys.readouterr().out)["sources"]["web"]["server_error"] == 900
 
 
+def test_the_closing_words_rate_no_probes_where_there_are_only_sources(monitor, capsys):
+    monitor.write(sources=[WEB], window=30)
+    monitor.start()
+    summary(monitor.watch, as_json=False)
+    assert "nothing was probed; the records are in" in capsys.readouterr().out
+
+
 def test_a_source_keeps_its_default_until_an_objective_is_about_it():
     def names(*written):
         objectives = [Objective(name="own", target=0.9, **fields) for fields in written]

@@ -116,11 +116,15 @@ class CpuAccounting:
         before, self._counted = self._counted, counted
         for pid in before.keys() - counted.keys():
             process, owner, count = before[pid]
-            while process.parent in before and process.parent not in counted:
-                process = before[process.parent][0]
-            heir = counted.get(process.parent)
-            if heir is None or heir[1] != owner or not self._inherits(process.parent, owner):
+            heir = process.parent
+            while heir in before and heir not in counted:
+                heir = before[heir][0].parent
+            inherited_as = counted[heir][1] if heir in counted and self._inherits(heir, counted[heir][1]) else None
+            if inherited_as != owner:
                 self._ended[owner] += count
+            # Whoever reaps a pod's process would seem to have used, in one second, all the CPU of its life.
+            if inherited_as == "other" and owner != "other":
+                self._ended["other"] -= process.ticks + process.children_ticks
 
     def _processes(self) -> Iterator[ProcessTimes]:
         for pid in map(int, filter(str.isdigit, os.listdir(self._proc))):

@@ -75,6 +75,22 @@ def test_a_process_is_anothers_only_on_evidence(tmp_path, unmarked, others):
     assert accounting.read() == ticks, "what has ended must not hide the time of those that go on"
 
 
+def test_whoever_reaps_a_containers_process_is_not_charged_with_its_life(tmp_path):
+    def write(pid, name, parent, ticks, of_children):
+        (tmp_path / str(pid)).mkdir(exist_ok=True)
+        times = f"{ticks} 0 {of_children} 0"
+        (tmp_path / str(pid) / "stat").write_text(f"{pid} ({name}) S {parent} 0 0 0 0 0 0 0 0 0 {times} 0 0 1 0 {pid}")
+
+    (tmp_path / "stat").write_text("cpu  1 2 3 4 5 6 7 8 0 0\n")
+    write(5, "subreaper", 1, 1, 0)
+    write(6, "containerd-shim", 5, 20, 300)
+    accounting = CpuAccounting(10, "bs123456", "pods", tmp_path)
+    before = accounting.read()
+    (tmp_path / "6/stat").unlink()
+    write(5, "subreaper", 1, 1, 320 + 7)  # with another child, which no reading has seen
+    assert accounting.read().other - before.other == 7
+
+
 @pytest.mark.parametrize(("group", "above"), [("3:cpu,cpuacct:/pod/app", "cpu/pod"), ("0::/pod/app", "pod")])
 def test_a_wait_for_a_core_counts_and_one_for_a_quota_does_not(tmp_path, group, above):
     def read(waited_s, throttled):

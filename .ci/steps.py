@@ -153,7 +153,7 @@ STEPS = {
         ),
         Step(
             "integration",
-            13,
+            15,
             slow(f"-n 2 --dist loadfile tests/integration --ignore=tests/integration/hosts --ignore={POWER_CUTS}"),
             "chaos/{faults,machines,nemesis} cluster/{commands/cluster,growth.py,runtime,selftest}",
         ),

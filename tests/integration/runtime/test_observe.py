@@ -82,3 +82,24 @@ def test_without_prometheus_the_region_leaves_a_gray_zone_and_goes_with_ctrl_c(t
         staying.send_signal(signal.SIGINT)
         assert staying.wait(60) == 0, blackstart.said()
     assert blackstart.clusters() == []
+
+
+@pytest.mark.slow
+@pytest.mark.root
+@pytest.mark.timeout(600)
+def test_the_region_plays_a_round_by_itself_whose_report_outlasts_it(tmp_path):
+    blackstart = Blackstart(tmp_path, "local", cwd=tmp_path)
+    options = ["--runtime=local", "--topology=lean", "--observe", "--game-day-every=1h", "--stay", "--json"]
+    staying = blackstart.start("cluster", "up", *options)
+    try:
+        assert staying.stdout.readline(), blackstart.said()
+        (cluster,) = blackstart.clusters()
+        out = tmp_path / "runs" / f"rounds-{cluster}"
+        (report,) = wait_until(lambda: list(out.glob("*/*/report.html")), 480, blackstart.said, every_s=1)
+    finally:
+        staying.send_signal(signal.SIGINT)
+        assert staying.wait(90) == 0, blackstart.said()
+    assert blackstart.clusters() == []
+    verdict = json.loads(report.with_name("verdict.json").read_text())
+    assert {fault["effect"] for fault in verdict["faults"]} == {"confirmed"}
+    assert {check["name"]: check["result"] for check in verdict["checks"]}["durability"] == "ok"

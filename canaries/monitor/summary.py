@@ -52,7 +52,8 @@ def summary(watch: MonitorLoop, *, as_json: bool) -> None:
     if watch.probes:
         print(f"{watch.probes} probes, {said}{reads_only_mark(watch.read_only)}; {kept} recorded in {run}")
     else:
-        print(f"nothing was probed; the records are in {run}")
+        records = "the records for which the disk had room" if watch.canary_run.backlog.has_failed else "the records"
+        print(f"nothing was probed; {records} are in {run}")
     for name, requests in overview.served.items():
         print(f"source {name}: {_fate_of(requests)}")
 

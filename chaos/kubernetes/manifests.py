@@ -9,6 +9,8 @@ from chaos.kubernetes.settings import Kubernetes
 
 ACCOUNT = "blackstart-agent"
 USER = 65532
+AGENT_CPU = "100m"
+"""More than an agent uses. With no request it starves on a busy node: faults come late, and sound pods seem down."""
 CAPABILITIES = (
     *("SYS_ADMIN", "SYS_PTRACE", "SYS_CHROOT"),  # to enter a target's namespaces, and to shut its file system down
     *("NET_ADMIN", "NET_RAW", "NET_BIND_SERVICE"),  # nftables, netem, iptables, and a trial name server
@@ -75,8 +77,13 @@ def agent(settings: Kubernetes, host: str) -> Json:
     spec["volumes"].append({"name": "cgroups", "hostPath": {"path": "/sys/fs/cgroup"}})
     spec["containers"][0]["volumeMounts"].append({"name": "cgroups", "mountPath": "/sys/fs/cgroup"})
     spec["containers"][0]["securityContext"] = {"capabilities": {"drop": ["ALL"], "add": list(CAPABILITIES)}}
-    spec["containers"][0]["resources"] = {}  # or it would not fit on a full node
+    spec["containers"][0]["resources"] = {"requests": {"cpu": AGENT_CPU}}
     return spec
+
+
+def without_requests(spec: Json) -> Json:
+    """The same pod for a full node. It gets only the CPU time that the others leave."""
+    return spec | {"containers": [container | {"resources": {}} for container in spec["containers"]]}
 
 
 def job(prefix: str, labels: Mapping[str, str], spec: Json) -> Json:

@@ -33,6 +33,10 @@ class NoAgent(Exception):
     """Raised if an operation needs a privileged agent's pod while :meth:`Site.without_agents` rules that out."""
 
 
+class NodeFull(RuntimeUnusable):
+    """A kubelet has rejected a pod, because others have requested all of its node's CPU."""
+
+
 class Site:
     """A connection to a Kubernetes namespace that watches its pods, and starts and removes ``owner``'s worker pods."""
 
@@ -104,7 +108,11 @@ class Site:
             # One that an earlier process started may hold the undo of a fault.
             existing = [pod.labels[JOB] for pod in pods if host in ("", pod.host) and not pod.ending]
             job = existing[0] if existing else self._create(namespace, role, spec)
-            return WorkerSession(self.api, self._started(namespace, job))
+            try:
+                pod = self._started(namespace, job)
+            except NodeFull:
+                pod = self._started(namespace, self._create(namespace, role, manifests.without_requests(spec)))
+            return WorkerSession(self.api, pod)
 
         return self._workers.setdefault(f"{role} {host}", Worker(connect))
 
@@ -118,9 +126,8 @@ class Site:
         for pod in watch.labelled({JOB: job}):
             if pod.running():
                 return pod
-            raise RuntimeUnusable(
-                f"the pod {pod.name} with the image {self.settings.image} did not start: {pod.trouble}"
-            )
+            failure = NodeFull if pod.status.get("reason") == "OutOfcpu" else RuntimeUnusable
+            raise failure(f"the pod {pod.name} with the image {self.settings.image} did not start: {pod.trouble}")
         raise RuntimeUnusable(f"the job {job} got no pod; see 'kubectl get events --namespace {namespace}'")
 
     def launch(

@@ -68,6 +68,19 @@ spec:
         - {name: web, image: IMAGE, command: [python, -m, http.server, "80", -d, /etc], ports: [{containerPort: 80}],
            readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}}
 """
+FILLER = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: filler}
+spec:
+  selector: {matchLabels: {app: filler}}
+  template:
+    metadata: {labels: {app: filler}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      nodeSelector: {kubernetes.io/hostname: node-b}
+      containers: [{name: filler, image: IMAGE, command: [sleep, infinity], resources: {requests: {cpu: CPU}}}]
+"""
 WHO_ANSWERS = """import concurrent.futures, contextlib, urllib.request
 def ask(_):
     with contextlib.suppress(OSError):
@@ -295,6 +308,21 @@ def test_a_reboot_in_the_middle_of_a_fault_is_no_pass_and_leaves_nothing(namespa
     assert controller.wait(300) == 3
     assert len(answering(namespace, web["a"])) == 3
     assert not list(namespace.folder.glob("state/**/journal/*.json"))
+
+
+def test_an_agent_requests_cpu_time_unless_its_node_is_full(namespace, web):
+    """With no request, it would starve beside busy pods."""
+    (node,) = namespace.cluster.items("nodes", "--field-selector=metadata.name=node-b")
+    nearly_all = f"{int(node['status']['allocatable']['cpu']) * 1000 - 50}m"
+    namespace.deploy(FILLER.replace("CPU", nearly_all), "deployment/filler")
+    name_targets(namespace, "nodes: {web: {}}")
+    day = playbook(namespace, {"action": "latency", "for": 10, "with": {"delay": "20ms"}}, safety={"budget": {"az": 3}})
+    controller = namespace.blackstart.start("run", day, TARGETS, "--no-human")
+    wait_until(lambda: " confirmed" in namespace.blackstart.said(), 120)
+    agents = namespace.cluster.items("pods", "--namespace=blackstart-agents", "--field-selector=status.phase=Running")
+    classes = {it["spec"]["nodeName"]: it["status"]["qosClass"] for it in agents}
+    assert classes == {"node-a": "Burstable", "node-b": "BestEffort", "node-c": "Burstable"}
+    assert controller.wait(300) == 0
 
 
 def test_a_port_that_waits_for_its_client_is_healthy_without_agents(namespace, web):

@@ -67,10 +67,16 @@ def start_program(argv: Sequence[str], env: Mapping[str, str], log: str) -> None
 
 
 @op
-def signal_program(number: int) -> int | None:
-    """Send a signal, or none for 0. Returns the program's exit code if it has ended."""
+def signal_program(number: int) -> None:
     _program[0].send_signal(number)
-    return _program[0].poll()
+
+
+@op
+def await_program(timeout_s: float) -> int | None:
+    """The program's exit code, or None if it still runs after so long."""
+    with suppress(subprocess.TimeoutExpired):
+        _program[0].wait(timeout_s)
+    return _program[0].returncode
 
 
 @op

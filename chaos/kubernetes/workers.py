@@ -24,6 +24,8 @@ from chaos.machines.errors import RuntimeUnusable
 from chaos.machines.session import AgentHost, AgentSession
 
 HEARTBEAT_S, SILENCE_S = 5.0, 15.0
+EXIT_WAIT_S = 2.0
+"""The pod does the waiting, since each question passes through the API server, a kubelet and a container runtime."""
 LOST = 255
 """The exit code of a program whose pod cannot be reached."""
 RELAY = f"""
@@ -100,9 +102,8 @@ class PodProgram:
     def _await_exit(self) -> None:
         code, heard = None, time.monotonic()
         while code is None:
-            time.sleep(2 * PAUSE_S)
             try:
-                if (code := self._worker.call("signal_program", number=0)) is not None:
+                if (code := self._worker.call("await_program", timeout_s=EXIT_WAIT_S)) is not None:
                     self._files.close()
                 heard = time.monotonic()
             except HostError as error:
@@ -112,6 +113,7 @@ class PodProgram:
                     self._files.abandon()
                     with self.log.open("a") as log:
                         print(f"its pod was lost, and with it the end of its records: {error.reason}", file=log)
+                time.sleep(2 * PAUSE_S)
         self._code = code
         self._ended.set()
         self._remove()

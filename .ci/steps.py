@@ -57,7 +57,7 @@ def expanded(subject: str) -> list[str]:
 
 MONITOR = "tests/e2e/systems/test_monitor.py"
 NOT_MONITOR = " ".join(f"--ignore=tests/unit/{name}" for name in ("alarms", "incidents", "places", "watching"))
-SHARED = """
+PLAYING = """
     {.ci,.gitignore,Makefile,pyproject.toml} tests/{conftest.py,helpers}
     blackstart/{__init__.py,__main__.py,_shared,blocks.py,capabilities.py,change.py,checker.py,claims.py,client.py}
     blackstart/{errors.py,excuses.py,fault.py,faults.py,history.py,machine.py,nodes.py,options.py,plugins.py,py.typed}
@@ -68,10 +68,13 @@ SHARED = """
     cluster/{__init__.py,topology.py,world.py}
     loadgen/{__init__.py,address.py,arrivals.py,distributions.py,driver.py,encoding.py,fleet.py,loop.py,plugin.py}
     loadgen/{ports.py,profiles.py,recorder.py,share.py,stats.py,transport,urls.py}
+"""
+JUDGING = """
     reports/{__init__.py,conclude.py,rundir} reports/judges/{__init__.py,alarm_cause.py,canaries.py,checkers,comparing}
     reports/judges/{expectations.py,harm,judge.py,lost_writes.py,metrics.py,pressure.py,refusals.py}
     reports/judges/{review,run_claims.py,stray_outages.py,system_report.py,violations.py,words}
 """
+SHARED = PLAYING + JUDGING
 """What most steps go through. It is the subject of the two that play each way in to the product.
 
 Steps that import it rely on it too. One that reaches it only through the engine, and judges what it does, names it.
@@ -81,6 +84,7 @@ SHARED_PATHS = frozenset(expanded(SHARED))
 PYTHON = ".venv/bin/python"
 PYTEST = ".venv/bin/pytest -q --durations=10"
 PLAYBOOKS = "tests/e2e/test_playbooks.py"
+INSTALLED = "tests/e2e/test_installed.py"
 GUIDES = "tests/e2e/test_guides.py"
 AUDIT = "tests/e2e/audit"
 DRILLS = "tests/e2e/drills"
@@ -107,8 +111,8 @@ STEPS = {
     Lane.CLUSTERS: [
         Step(
             "installed",
-            9,
-            slow("tests/e2e/test_installed.py"),
+            6,
+            slow(INSTALLED, "slow and not alone"),
             SHARED + "blackstart/{boto3_session.py,pytest_plugin.py,sweep,testing.py} docs/example-plug-in",
         ),
         Step(
@@ -317,6 +321,8 @@ STEPS = {
             slow(f"{AUDIT}/test_cpu_weight.py"),
             f"chaos/machines/{{agent/targetops/weights.py,weight}} {AUDIT}/weighed.py",
         ),
+        # Its judges are those of the plays in `installed`.
+        Step("installed-docker", 3, slow(INSTALLED, "alone"), PLAYING),
         Step("guides-alone", 2, slow(GUIDES, "alone"), "docs/game-days/your-system.md"),
         Step(
             "overload",

@@ -63,6 +63,7 @@ def project(tmp_path):
 
 
 @pytest.mark.docker
+@pytest.mark.alone  # its 22 nodes need most of two cores, and another game day has the same CPU weight
 def test_from_a_git_url_a_zone_of_containers_loses_power(project, tmp_path):
     venv = installed(f"git+file://{ROOT}", tmp_path)
     Shell(project, venv).run("blackstart run az-power-off --runtime docker")

@@ -106,6 +106,10 @@ def test_an_edit_of_shared_code_plays_each_way_in_and_the_steps_that_rely_on_it(
     assert steps | {"installed", "smoke"} <= land([*FEATURES, file])
 
 
+def test_an_edit_of_the_engine_plays_a_zone_of_containers(land):
+    assert "installed-docker" in land([*FEATURES, "chaos/engine/game.py"])
+
+
 def test_the_most_direct_step_comes_first_and_then_the_shortest():
     minutes = {"named": 9, "fleet": 5, "short": 1, "driver": 0.5, "far": 0.1, "unrelated": 0.1}
     steps = [Step(name, minutes[name], "", f"loadgen/{name}.py") for name in minutes]

@@ -83,11 +83,15 @@ def test_errors_spend_the_budget_of_a_source_that_is_merely_named_and_are_in_the
     assert json.loads(capsys.readouterr().out)["sources"]["web"]["server_error"] == 900
 
 
-def test_the_closing_words_rate_no_probes_where_there_are_only_sources(monitor, capsys):
+@pytest.mark.parametrize(
+    ("was_full", "records"), [(False, "the records"), (True, "the records for which the disk had room")]
+)
+def test_the_closing_words_rate_no_probes_where_there_are_only_sources(monitor, capsys, was_full, records):
     monitor.write(sources=[WEB], window=30)
     monitor.start()
+    monitor.watch.canary_run.backlog.has_failed = was_full
     summary(monitor.watch, as_json=False)
-    assert "nothing was probed; the records are in" in capsys.readouterr().out
+    assert f"nothing was probed; {records} are in" in capsys.readouterr().out
 
 
 def test_a_source_keeps_its_default_until_an_objective_is_about_it():
